@@ -48,6 +48,9 @@ type app struct {
 	jsonLog    bool           // The log consists of JSON lines.
 	jsonOutput bool           // The result is printed as JSON.
 
+	// etcdLogLevel is the --log-level among the arguments that init takes for etcd, or "".
+	etcdLogLevel string
+
 	// unknown is a command that does not exist, and for which help was requested.
 	unknown string
 

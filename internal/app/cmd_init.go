@@ -35,7 +35,7 @@ keeps it and does not depend on DNS. It never deletes data.
      --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379
 
 init accepts every flag of etcd, so you can copy etcd's arguments. --config-out
-passes them on, except those that init has too: its log flags and --discovery.
+passes them on, except --log-format and --discovery, which are init's own.
 
 To join a running cluster, init connects to its client ports. It uses
 $ETCDINIT_CACERT, $ETCDINIT_CERT, $ETCDINIT_KEY and $ETCDINIT_USER (name:password),
@@ -77,10 +77,14 @@ Exit statuses (retry after 30 to 34; for the others, fix the cause first):
 }
 
 func (a *app) runInit(c *cli.Context, o *startOptions) error {
+	a.progress.LogLongWaits()
 	a.openOutputs(c, o, nil)
 	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return err
+	}
+	if o.configOut != "" {
+		etcd.SetDefaultLogLevel(a.etcdLogLevel)
 	}
 	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
 	cfg, err := a.initConfig(c, o, etcd, nil)

@@ -153,7 +153,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		}
 		if cmd.takesEtcdArguments {
 			built.Flags = withoutUnusedOtherFlags(built.Flags, a.args)
-			if err := acceptEtcdLogLevel(c); err != nil {
+			if err := a.acceptEtcdLogLevel(c); err != nil {
 				return err
 			}
 		}

@@ -159,6 +159,9 @@ func TestEveryFlagFillsAField(t *testing.T) {
 			if lenient, ok := f.(*lenientFlag); ok {
 				f = lenient.documentedFlag
 			}
+			if _, collects := f.(*cli.GenericFlag); collects && readElsewhere[flag] {
+				continue
+			}
 			declaration := reflect.ValueOf(f).Elem()
 			field := declaration.FieldByName("Destination").Pointer()
 			switch {

@@ -76,9 +76,15 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 	file, flags, err = etcdconf.ExecFlags(command)
 	given := c.LocalFlagNames()
 	for _, f := range etcdconf.Flags() {
-		if slices.Contains(given, f.Name) {
-			// A boolean reads as "true" or "false".
-			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: c.String(f.Name)})
+		if !slices.Contains(given, f.Name) {
+			continue
+		}
+		values := []string{c.String(f.Name)} // A boolean reads as "true" or "false".
+		if urls, ok := c.Generic(f.Name).(*urlsFlag); ok {
+			values = *urls
+		}
+		for _, value := range values {
+			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: value})
 		}
 	}
 	flags = append(flags, givenOtherFlags(c)...)

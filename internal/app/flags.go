@@ -2,6 +2,7 @@ package app
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -27,11 +28,14 @@ func etcdFlags() []cli.Flag {
 		},
 	}
 	for _, f := range etcdconf.Flags() {
-		if f.Bool {
+		switch {
+		case f.Bool:
 			flags = append(flags, &cli.BoolFlag{Name: f.Name, Usage: f.Usage, Category: groupEtcd})
-			continue
+		case strings.HasSuffix(f.Name, "-urls"):
+			flags = append(flags, &cli.GenericFlag{Name: f.Name, Usage: f.Usage, Category: groupEtcd, Value: new(urlsFlag)})
+		default:
+			flags = append(flags, &cli.StringFlag{Name: f.Name, Usage: f.Usage, Category: groupEtcd})
 		}
-		flags = append(flags, &cli.StringFlag{Name: f.Name, Usage: f.Usage, Category: groupEtcd})
 	}
 	return flags
 }

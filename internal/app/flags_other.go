@@ -29,6 +29,21 @@ func (f *otherFlag) String() string { return strings.Join(f.values, ",") }
 // IsBoolFlag tells the flag package that the next word is not this flag's value.
 func (f *otherFlag) IsBoolFlag() bool { return f.boolean }
 
+// urlsFlag collects the values of one of etcd's flags with URLs, of which etcd does not always take the last.
+type urlsFlag []string
+
+func (f *urlsFlag) Set(value string) error {
+	*f = append(*f, value)
+	return nil
+}
+
+func (f *urlsFlag) String() string {
+	if len(*f) == 0 {
+		return ""
+	}
+	return (*f)[len(*f)-1]
+}
+
 // otherEtcdFlags returns hidden flags for the rest of etcd's command line. A name that is in own keeps
 // its meaning.
 func otherEtcdFlags(own []cli.Flag) []cli.Flag {
@@ -88,9 +103,13 @@ func givenOtherFlags(c *cli.Context) []etcdconf.Flag {
 	return given
 }
 
-// acceptEtcdLogLevel turns etcd's levels above error into error, because errors are always logged.
-func acceptEtcdLogLevel(c *cli.Context) error {
-	level, _ := zapcore.ParseLevel(c.String("log-level")) // prepareOutput reports a level that does not exist.
+// acceptEtcdLogLevel keeps the level for etcd. For this program, it turns etcd's levels above error into
+// error, because errors are always logged.
+func (a *app) acceptEtcdLogLevel(c *cli.Context) error {
+	level, err := zapcore.ParseLevel(c.String("log-level")) // prepareOutput reports a level that does not exist.
+	if err == nil && c.String("log-level") != "" {
+		a.etcdLogLevel = level.String() // etcd 3.4 accepts no other spelling.
+	}
 	if !slices.Contains([]zapcore.Level{zapcore.DPanicLevel, zapcore.PanicLevel, zapcore.FatalLevel}, level) {
 		return nil
 	}

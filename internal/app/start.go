@@ -164,7 +164,7 @@ func (o *startOptions) restartCheckFlag() cli.Flag {
 func (o *startOptions) etcdVersionFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "etcd-version", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe,
-		Usage:       "`VERSION` of the etcd that will run here, to refuse data that it cannot use (exec asks etcd itself)",
+		Usage:       "`VERSION` of the etcd that will run here, or its absolute path, to refuse data and flags that it cannot use (exec asks etcd itself)",
 		Destination: &o.etcdVersion,
 	}
 }

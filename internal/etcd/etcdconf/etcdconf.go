@@ -20,7 +20,7 @@ type TLS struct {
 	ClientCertFile, ClientKeyFile string // used for dialling, if set
 	TrustedCAFile                 string
 	AllowedCN, AllowedHostname    string // several are joined by commas
-	CRLFile                       string // for peers; a configuration file has no key for it
+	CRLFile                       string // for peers; a configuration file has no documented key for it
 	ClientCertAuth, AutoTLS       bool
 	SkipClientSAN                 bool // for peers
 }
@@ -63,7 +63,10 @@ type Config struct {
 
 	doc      []byte             // the configuration file as it was read
 	settings map[string]setting // by flag name: every etcd setting that was given
-	nameless error              // the objection that neither a name nor a data-dir is given, or nil
+	release  release            // that of the etcd that will run, once CheckVersion has been called
+	// emptyBoolean is the objection to a boolean flag with an empty value, or nil.
+	emptyBoolean error
+	nameless     error // the objection that neither a name nor a data-dir is given, or nil
 }
 
 // Handoff has the settings that etcd still needs when its directory is seeded. They come from

@@ -61,6 +61,8 @@ func (k key) isPath() bool {
 const (
 	oldestMinor = 4
 	NewestMinor = 8
+	// newestTestedMinor is the newest one with which the file of --config-out is compared.
+	newestTestedMinor = 7
 )
 
 // keyTable has every setting of etcd 3.4 to 3.8, one per line: the flag, or "!" and the path in
@@ -300,6 +302,19 @@ func (k key) canonical(value string) (string, error) {
 	case section, anything:
 	}
 	return value, nil
+}
+
+// checkValue returns why etcd exits on a value of a flag or a variable, or nil.
+func (k key) checkValue(value string) error {
+	if value != "" {
+		_, err := k.canonical(value)
+		return err
+	}
+	if slices.Contains([]kind{boolean, integer, unsigned, short, duration}, k.kind) ||
+		slices.Contains([]string{"cipher-suites", "cors", "log-outputs", "logger", "proxy", "v2-deprecation"}, k.flag) {
+		return invalidf("the value is empty")
+	}
+	return nil
 }
 
 // checkText refuses a text with which no etcd starts.

@@ -78,13 +78,16 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 			c.Objections.Add(Fatal, invalidf("flag --%s: etcd has no such flag", f.Name))
 			continue
 		}
+		s := setting{f.Value, originFlag, "flag --" + f.Name}
 		if k.kind == boolean && f.Value == "" {
-			f.Value = "true"
+			c.emptyBoolean = withHint(invalid(s.place, k.checkValue("")), "write =true or =false, or remove the flag")
+			c.Objections.Add(Fatal, c.emptyBoolean)
+			continue
 		}
-		if earlier := given[f.Name]; f.Name == featureGates && len(earlier) > 0 {
-			f.Value = strings.Trim(earlier[0].value+","+f.Value, ",")
+		if earlier := given[f.Name]; len(earlier) > 0 {
+			s.value = k.repeated(earlier[0].value, f.Value)
 		}
-		given[f.Name] = []setting{{f.Value, originFlag, "flag --" + f.Name}} // the last one counts
+		given[f.Name] = []setting{s}
 	}
 	for name := range known {
 		if v := env[variable(name)]; v != "" {
@@ -126,17 +129,13 @@ func (c *Config) checkVariableNames(env map[string]string) {
 func (c *Config) fromSettings(given map[string][]setting) {
 	for _, name := range sortedKeys(given) {
 		s := given[name][0]
-		if s.value == "" && name != "initial-cluster-token" {
-			continue // an empty flag is etcd's default
-		}
 		c.settings[name] = s
 		k := allKeys()[name]
-		if k.since == 0 || k.value != nil {
-			continue
-		}
-		if _, err := k.canonical(s.value); err != nil && k.everywhere() {
+		switch err := k.checkValue(s.value); {
+		case err == nil, k.value != nil && s.value != "": // Such a value is checked when it is read below.
+		case k.everywhere(), s.origin == originFlag: // A release that lacks the flag exits, too.
 			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
-		} else if err != nil {
+		case k.since > 0:
 			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusedBy())
 		}
 	}

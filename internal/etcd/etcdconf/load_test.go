@@ -394,7 +394,7 @@ func TestConfigFileByVariable(t *testing.T) {
 
 // Load must not write, and must not change its input.
 func TestLoadKeepsItsArguments(t *testing.T) {
-	flags := []Flag{{"data-dir", "/d"}, {"peer-auto-tls", ""}}
+	flags := []Flag{{"data-dir", "/d"}, {"peer-auto-tls", "1"}}
 	env := []string{"ETCD_NAME=a"}
 	before := slices.Clone(flags)
 	if _, err := Load("", flags, env); err != nil {

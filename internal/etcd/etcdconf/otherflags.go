@@ -1,7 +1,22 @@
 package etcdconf
 
-// featureGates is the only flag whose repetitions add up. Of any other flag, etcd takes the last.
-const featureGates = "feature-gates"
+import (
+	"slices"
+	"strings"
+)
+
+// repeated returns the value that etcd takes from a flag that is given twice.
+func (k key) repeated(earlier, later string) string {
+	switch {
+	case k.flag == "feature-gates":
+		return strings.Trim(earlier+","+later, ",")
+	case k.kind == urls && later == "":
+		return earlier
+	case (k.kind == urls || k.flag == "cors") && slices.Contains(strings.Split(earlier, ","), later):
+		return earlier
+	}
+	return later
+}
 
 // OtherFlags lists the flags of every supported etcd that Flags leaves out. They have no Usage.
 func OtherFlags() []FlagInfo {

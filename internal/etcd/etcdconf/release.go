@@ -13,6 +13,9 @@ import (
 
 const retention, compactionMode = "auto-compaction-retention", "auto-compaction-mode"
 
+// experimental is the prefix of the flags that etcd 3.6 has renamed, and 3.7 has removed.
+const experimental = "experimental-"
+
 // Launch describes how etcd will get its configuration.
 type Launch struct {
 	// Command and Environ are etcd's command line and environment. Only exec sets them.
@@ -24,9 +27,14 @@ type Launch struct {
 // CheckVersion finds the problems that are known before discovery. version is that of the etcd that
 // will run, or "" if it is unknown. A problem that depends on an unknown version is a warning.
 //
+// It keeps the version, so that Resolved writes the keys which this release reads.
 // It adds an objection for a flag that this etcd lacks, and for a setting that the handoff cannot
 // replace. The error is for a launch in which etcd would get other settings than the given ones.
 func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err error) {
+	c.release = parseRelease(version)
+	if len(l.Command) == 0 && c.emptyBoolean != nil { // Either guess can do harm. With exec, etcd itself exits.
+		return nil, c.emptyBoolean
+	}
 	if len(l.Command) > 0 {
 		if _, _, err := c.Exec(Handoff{Restart: true}, l.Command, l.Environ, os.DevNull); err != nil {
 			return nil, err
@@ -43,19 +51,15 @@ func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err 
 		}
 		c.Objections.Add(Misleading, err)
 	}
-	v := &versionCheck{Config: c, version: version}
-	v.minor, _ = Minor(version)
-	if parts := strings.Split(version, "."); len(parts) > 2 {
-		v.patch, err = strconv.Atoi(strings.TrimSuffix(parts[2], strings.TrimLeft(parts[2], digits)))
-		v.patchKnown = err == nil
-	}
-	v.checkFlags(l.Command)
+	v := &versionCheck{Config: c, release: c.release, launch: l}
+	v.checkFlags()
 	if c.File != "" {
 		c.Objections.Add(Fatal, v.checkOwnFile())
-	} else if l.ConfigOut {
-		if err := v.checkFileFromFlags(); err != nil {
-			return nil, err
-		}
+		return v.warnings, nil
+	}
+	v.checkValues()
+	if l.ConfigOut {
+		v.warnOfUnknownRelease()
 	}
 	return v.warnings, nil
 }
@@ -63,43 +67,103 @@ func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err 
 // versionCheck compares a configuration with one release of etcd.
 type versionCheck struct {
 	*Config
-	version      string
-	minor, patch int // minor is 0 if the version is unknown
-	patchKnown   bool
-	warnings     []string
+	release
+	launch   Launch
+	warnings []string
 }
 
 func (v *versionCheck) warnf(format string, args ...any) {
 	v.warnings = append(v.warnings, fmt.Sprintf(format, args...))
 }
 
-// newerThanTable reports whether the release may have flags that were backported after the
-// release from which the table was made.
-func (v *versionCheck) newerThanTable() bool {
-	if !v.patchKnown {
-		return v.minor == 4
+// flags returns the names of the flags that are meant for etcd's command line.
+func (v *versionCheck) flags() (names []string) {
+	if len(v.launch.Command) == 0 {
+		return slices.DeleteFunc(sortedKeys(v.settings), func(flag string) bool { return v.settings[flag].origin != originFlag })
 	}
-	return v.patch > map[int]int{4: 23, 5: 35, 6: 16, 7: 3}[v.minor]
+	all, _ := arguments(v.launch.Command)
+	for _, a := range all {
+		names = append(names, a.Name)
+	}
+	return names
 }
 
 // checkFlags objects to each flag on which etcd would exit. Variables do not matter here, because etcd
 // ignores unknown ones.
-func (v *versionCheck) checkFlags(command []string) {
-	all, _ := arguments(command)
-	for _, a := range all {
-		k := allKeys()[a.Name]
+func (v *versionCheck) checkFlags() {
+	// etcd does not exit if the flag becomes a key. It runs without the setting.
+	becomesKey := len(v.launch.Command) == 0 && v.launch.ConfigOut
+	for _, name := range v.flags() {
+		k := allKeys()[name]
 		switch {
-		case isFlagWithoutKey(a.Name):
+		case isFlagWithoutKey(name):
 		case k.flagSince == 0:
-			v.checkUnknownFlag(a.Name)
-		case !v.canJudge(a.Name), k.flagSince <= v.minor && v.minor <= k.flagUntil:
-		case k.flagSince == v.minor+1 && v.newerThanTable():
-			v.warnf("--%s is a flag of etcd 3.%d. etcd %s exits unless the flag was backported", a.Name, k.flagSince, v.version)
+			v.checkUnknownFlag(name)
+		case !v.canJudge(name), v.has(k):
+		case v.mayHaveBackport(k):
+			v.warnf("--%s is a flag of etcd 3.%d. It works with etcd %s only if it was backported", name, k.flagSince, v.version)
 		default:
-			v.Objections.Add(Fatal, withHint(invalidf("etcd %s has no flag --%s", v.version, a.Name), "remove it from etcd's command line",
+			lacked := invalidf("etcd %s has no flag --%s", v.version, name)
+			severity := Fatal
+			if becomesKey {
+				severity = Misleading
+				lacked.Note = "etcd would ignore the setting in the file of --config-out."
+			}
+			v.Objections.Add(severity, withHint(lacked, "remove it from etcd's arguments",
 				fmt.Sprintf("the flag exists in etcd 3.%d to 3.%d", k.flagSince, k.flagUntil)))
 		}
 	}
+}
+
+// checkValues objects to the flags and variables with which this release exits, although another one starts.
+func (v *versionCheck) checkValues() {
+	for _, flag := range sortedKeys(v.settings) {
+		k := allKeys()[flag]
+		s := v.settings[flag]
+		err := k.checkValue(s.value)
+		switch {
+		case !v.has(k):
+		case err != nil:
+			v.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
+		case v.refuses(flag, s.value):
+			v.Objections.Add(Fatal, invalidf("%s: etcd %s does not start with the value %q", s.place, v.version, s.value))
+		}
+		// Only 3.6 has both spellings. Every other release exits on the flag that it lacks.
+		if other, twice := v.newSpelling(flag); twice && (v.minor == 6 || (s.origin == originFlag && other.origin == originFlag)) {
+			v.Objections.Add(Fatal, withHint(invalidf("%s and %s set the same thing", s.place, other.place), "remove one of the two"))
+		}
+	}
+}
+
+// refuses reports whether the release exits on a value that another release accepts.
+func (r release) refuses(flag, value string) bool {
+	switch flag {
+	case "logger":
+		return value == "capnslog" && r.minor > 4
+	case compactionMode:
+		return value == "" && r.minor > 5
+	case "v2-deprecation":
+		return value == "not-yet" && r.minor > 5
+	}
+	return false
+}
+
+// newSpelling returns the setting that replaces an experimental flag, if it is given.
+func (c *Config) newSpelling(flag string) (s setting, given bool) {
+	gate := map[string]string{
+		"experimental-compact-hash-check-enabled":        "CompactHashCheck",
+		"experimental-enable-lease-checkpoint":           "LeaseCheckpoint",
+		"experimental-enable-lease-checkpoint-persist":   "LeaseCheckpointPersist",
+		"experimental-initial-corrupt-check":             "InitialCorruptCheck",
+		"experimental-stop-grpc-service-on-defrag":       "StopGRPCServiceOnDefrag",
+		"experimental-txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
+	}[flag]
+	if gates := c.settings["feature-gates"]; gate != "" {
+		return gates, strings.Contains(gates.value, gate) // etcd also looks for a part of the text.
+	}
+	name, old := strings.CutPrefix(flag, experimental)
+	s, given = c.settings[name]
+	return s, old && given
 }
 
 // checkUnknownFlag examines a flag that no release in the table has. A newer etcd may have it, so it is
@@ -124,7 +188,7 @@ func (v *versionCheck) checkUnknownFlag(name string) {
 // canJudge reports whether the table shows what etcd does with a flag. That needs a known release, and
 // a flag that reaches etcd. Exec removes the discovery flags.
 func (v *versionCheck) canJudge(flag string) bool {
-	return oldestMinor <= v.minor && v.minor <= NewestMinor && !strings.HasPrefix(flag, "discovery")
+	return v.inTable() && !strings.HasPrefix(flag, "discovery")
 }
 
 // isFlagWithoutKey reports whether etcd accepts a flag that is not in the table. Most of these are
@@ -133,31 +197,25 @@ func isFlagWithoutKey(flag string) bool {
 	return slices.Contains(append(ObsoleteFlags(), "config-file", "version", "help", "h", "force", "snapshot"), flag)
 }
 
-// fileSince returns the first release that reads a key from a file as Resolved writes it, if an
-// earlier release already has the flag.
-func (k key) fileSince() (minor, patch int, late bool) {
-	if k.kind == list && strings.Contains(k.flag, "-cert-allowed-") {
-		return 5, 15, true // 3.5.14 reads one text instead of a sequence
-	}
-	return k.since, 0, k.flagSince > 0 && k.flagSince < k.since
-}
-
-// checkFileFromFlags refuses a setting that would be lost when flags become a file.
-func (v *versionCheck) checkFileFromFlags() error {
+// warnOfUnknownRelease warns of each TLS setting that an old etcd would ignore in the file of --config-out.
+func (v *versionCheck) warnOfUnknownRelease() {
 	for _, flag := range sortedKeys(v.settings) {
-		k := allKeys()[flag]
-		place := v.place(flag)
-		minor, patch, late := k.fileSince()
+		s := v.settings[flag]
+		since := ""
 		switch {
-		case !late || !v.goesToFile(flag) || (k.kind == boolean && !v.enabled(flag)):
-		case v.minor == 0, v.minor == minor && patch > 0 && !v.patchKnown:
-			v.warnf("%s has no effect in the file of --config-out before etcd 3.%d.%d. Set --etcd-version to check this", place, minor, patch)
-		case v.minor < minor, v.minor == minor && v.patch < patch:
-			return withHint(invalidf("--config-out would lose %s", place), "use --env-file or exec instead of --config-out",
-				fmt.Sprintf("etcd %s does not read %s from a file; 3.%d.%d does", v.version, k.yamlPath(), minor, patch))
+		case s.value == "":
+		case isAllowedName(flag) && (v.minor == 0 || (v.minor == 5 && !v.patchKnown)):
+			since = "3.5.15"
+		case v.minor != 0:
+		case flag == skipSAN && v.enabled(flag):
+			since = "3.6.0"
+		case s.origin == originFlag && (flag == "tls-min-version" || flag == "tls-max-version"):
+			since = "3.5.8"
+		}
+		if since != "" {
+			v.warnf("%s may have no effect in the file of --config-out before etcd %s. Set --etcd-version to the full version", s.place, since)
 		}
 	}
-	return nil
 }
 
 // checkOwnFile reports keys of the user's file that do not work as written in etcd 3.4 and 3.5.
@@ -168,7 +226,7 @@ func (v *versionCheck) checkOwnFile() error {
 	// 3.5.14 is the first release whose file has the keys for allowed certificates.
 	tooOld := v.minor == 4 || (v.patchKnown && v.patch < 14)
 	for _, flag := range sortedKeys(v.settings) {
-		if tooOld && strings.Contains(flag, "-cert-allowed-") && v.settings[flag].value != "" {
+		if tooOld && isAllowedName(flag) && v.settings[flag].value != "" {
 			v.warnf("%s is not enforced: etcd %s does not read it from a file", v.place(flag), v.version)
 		}
 	}

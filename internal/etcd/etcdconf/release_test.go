@@ -17,14 +17,14 @@ func TestCheckVersion(t *testing.T) {
 		{version: "3.6.16", command: "etcd --max-learners=2"},
 		{version: "3.4.45", command: "etcd --tls-min-version=TLS1.3", warning: "backported"},
 		{version: "3.4.45", command: "etcd --next-cluster-version-compatible --log-output stdout", variable: "ETCD_LOG_OUTPUT=stdout"},
-		{version: "3.4", variable: cn, refusal: "would lose variable ETCD_PEER_CERT_ALLOWED_CN"},
-		{version: "3.5.13", variable: cn, refusal: "would lose"},
+		{version: "3.5.14", variable: cn, refusal: "would lose variable ETCD_PEER_CERT_ALLOWED_CN"},
 		{version: "3.5", variable: cn, warning: "before etcd 3.5.15"},
 		{variable: cn, warning: "before etcd 3.5.15"},
 		{version: "3.5.35", variable: cn},
 		{variable: "ETCD_PROXY=off"},
 		{variable: "ETCD_DISCOVERY_FALLBACK=proxy"},
-		{variable: "ETCD_PEER_CRL_FILE=crl", refusal: "no key"},
+		{variable: "ETCD_PEER_CRL_FILE=crl", refusal: "set --etcd-version"},
+		{version: "3.8.0", variable: "ETCD_PEER_CRL_FILE=crl", refusal: "no key"},
 		{version: "3.4.23", file: "peer-transport-security: {allowed-cn: [a]}", warning: "not enforced"},
 		{version: "3.5.35", file: "auto-compaction-retention: 2s", refusal: "needs a mode"},
 		{version: "3.5.35", file: "auto-compaction-retention: '1'", warning: "no effect"},
@@ -44,6 +44,30 @@ func TestCheckVersion(t *testing.T) {
 		if (err != nil) != (tt.refusal != "") || !strings.Contains(fmt.Sprint(err), tt.refusal) ||
 			(len(warnings) > 0) != (tt.warning != "") || !strings.Contains(fmt.Sprint(warnings), tt.warning) {
 			t.Errorf("%+v: got %q, %v", tt, warnings, err)
+		}
+	}
+}
+
+// The pinned releases are compared in e2e/flags. These are the ones around them.
+func TestKeysForAllowedNames(t *testing.T) {
+	const undocumented, documented = "PeerTLSInfo:\n  AllowedCN: \"a,b\"\n", "peer-transport-security:\n  allowed-cn: [a, b]\n"
+	for version, want := range map[string]string{
+		"3.4": undocumented, "3.5.0": undocumented, "v3.5.13-0": undocumented, "3.5.15": documented, "3.5": documented, "": documented,
+	} {
+		c, _, err := load(t, "", nil, "ETCD_DATA_DIR=/d", "ETCD_PEER_CERT_ALLOWED_CN=a,b")
+		if err == nil {
+			_, err = c.CheckVersion(version, Launch{ConfigOut: true})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, err := c.Resolved(Handoff{})
+		if !strings.Contains(string(out), want) || strings.Count(strings.ToLower(string(out)), "allowed") != 1 {
+			t.Errorf("%q: got %s (%v), want only %s", version, out, err, want)
+		}
+		// The other commands read this file.
+		if _, _, err := load(t, string(out), nil); err != nil {
+			t.Errorf("%q: %v", version, err)
 		}
 	}
 }
@@ -112,8 +136,8 @@ func TestYAMLErrors(t *testing.T) {
 func TestFlagsThatEtcd38Lacks(t *testing.T) {
 	for _, flag := range []string{"--max-snapshots=5", "--v2-deprecation=write-only"} {
 		for minor, refused := range map[int]bool{7: false, 8: true, NewestMinor + 1: false} {
-			v := &versionCheck{Config: &Config{}, minor: minor}
-			v.checkFlags([]string{"etcd", flag})
+			v := &versionCheck{Config: &Config{}, release: release{minor: minor}, launch: Launch{Command: []string{"etcd", flag}}}
+			v.checkFlags()
 			if err := v.Objections.Refusal(Fatal); (err != nil) != refused {
 				t.Errorf("%s with 3.%d: %v", flag, minor, err)
 			}

@@ -90,60 +90,7 @@ func (c *Config) document() (*document, error) {
 	if c.File != "" && c.doc != nil {
 		return parseFile(c.File, c.doc)
 	}
-	top := &yamlv3.Node{Kind: yamlv3.MappingNode, Tag: "!!map"}
-	for _, k := range ownKeys() {
-		if s := c.settings[k.flag]; s.value != "" && k.path != "-" {
-			k.put(top, s.value)
-		}
-	}
-	for _, flag := range sortedKeys(c.settings) {
-		k := allKeys()[flag]
-		s := c.settings[flag]
-		if !c.goesToFile(flag) {
-			continue
-		}
-		if k.path == "-" {
-			return nil, withHint(invalidf("%s: etcd's configuration file has no key for it", s.place), "use --env-file or exec instead")
-		}
-		if k.value == nil {
-			k.put(top, s.value)
-		}
-	}
-	for _, f := range c.flagDefaults() {
-		if _, given := c.settings[f.Name]; !given {
-			allKeys()[f.Name].put(top, f.Value)
-		}
-	}
-	data, err := encode(&yamlv3.Node{Kind: yamlv3.DocumentNode, Content: []*yamlv3.Node{top}})
-	if err != nil {
-		return nil, invalid("write the configuration", err)
-	}
-	return parseFile("configuration from flags and variables", data)
-}
-
-// goesToFile reports whether a flag or variable still has an effect after the handoff. Discovery
-// is over by then, and the proxy settings mean nothing while the proxy is off.
-func (c *Config) goesToFile(flag string) bool {
-	proxy := c.settings["proxy"].value
-	unusedProxy := strings.HasPrefix(flag, "proxy") && (proxy == "" || proxy == "off")
-	return c.settings[flag].value != "" && !strings.HasPrefix(flag, "discovery") && !unusedProxy
-}
-
-// flagDefaults are the defaults that etcd 3.4 or 3.5 applies only to flags. A file that replaces
-// flags must contain them. Later minors have the same defaults or ignore the keys.
-func (c *Config) flagDefaults() []Flag {
-	defaults := []Flag{{"enable-grpc-gateway", "true"}}
-	if c.settings[retention].value != "" {
-		defaults = append(defaults, Flag{compactionMode, "periodic"})
-	}
-	if c.PeerTLS.AutoTLS || c.ClientTLS.AutoTLS {
-		defaults = append(defaults, Flag{"self-signed-cert-validity", "1"})
-	}
-	if c.enabled("experimental-enable-distributed-tracing") {
-		defaults = append(defaults,
-			Flag{"experimental-distributed-tracing-address", "localhost:4317"}, Flag{"experimental-distributed-tracing-service-name", "etcd"})
-	}
-	return defaults
+	return c.fromFlags()
 }
 
 // put writes a flag's value to its place in the file.
@@ -155,11 +102,12 @@ func (k key) put(top *yamlv3.Node, value string) {
 	set(top, k.node(value), k.yamlPath())
 }
 
-// node is a flag's value in the form that the file needs.
+// node is a flag's value in the form that the file needs. A value that cannot be read becomes a text, on
+// which etcd exits as it does with the flag.
 func (k key) node(value string) *yamlv3.Node {
 	switch k.kind {
 	case boolean, integer, unsigned, short:
-		if canonical, err := k.canonical(value); err == nil {
+		if canonical, err := k.canonical(value); err == nil && value != "" {
 			return &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: canonical}
 		}
 	case duration:

@@ -76,7 +76,7 @@ func TestResolvedRefuses(t *testing.T) {
 		{
 			"a flag that no file can say", "",
 			[]string{"ETCD_DATA_DIR=/d", "ETCD_PEER_CRL_FILE=crl.pem"},
-			[]string{"variable ETCD_PEER_CRL_FILE", "--env-file"},
+			[]string{"variable ETCD_PEER_CRL_FILE", "With flags only"},
 		},
 	}
 	for _, tt := range tests {
