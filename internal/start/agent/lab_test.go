@@ -300,10 +300,13 @@ func (n *node) lose(t *testing.T) {
 
 func (n *node) config(t *testing.T, change ...func(*Config)) Config {
 	t.Helper()
-	flags := slices.Concat([]etcdconf.Flag{
+	flags := []etcdconf.Flag{
 		etcdFlag("data-dir", n.data), etcdFlag("wal-dir", n.wal), etcdFlag("initial-cluster-token", labToken),
 		etcdFlag("listen-peer-urls", "http://"+n.addr(n.ip)), etcdFlag("listen-client-urls", "http://"+n.ip+":2379"),
-	}, n.flags)
+	}
+	for _, own := range n.flags { // etcd would keep the earlier URLs if the later flag is empty.
+		flags = append(slices.DeleteFunc(flags, func(f etcdconf.Flag) bool { return f.Name == own.Name }), own)
+	}
 	etcd, err := etcdconf.Load("", flags, nil)
 	if err != nil {
 		t.Fatal(err)
