@@ -2,14 +2,18 @@ package deploy
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // pages are the READMEs of this folder, by the folder's name.
@@ -81,4 +85,68 @@ func TestSnippets(t *testing.T) {
 	if read < 8 {
 		t.Errorf("only %d snippets found: the search is broken", read)
 	}
+}
+
+// patched applies patches to a manifest with kustomize.
+func patched(t *testing.T, manifest string, patches ...string) map[string]object {
+	t.Helper()
+	text := "namespace: own\nresources: [own.yaml]\npatches:\n"
+	for _, patch := range patches {
+		text += fmt.Sprintf("- patch: %q\n", patch)
+	}
+	dir := t.TempDir()
+	for name, content := range map[string]string{"own.yaml": manifest, "kustomization.yaml": text} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return kustomize(t, dir)
+}
+
+// names returns the names of the entries of a list.
+func names(list any) []string {
+	var found []string
+	for i := 0; get(list, i) != nil; i++ {
+		found = append(found, fmt.Sprint(get(list, i, "name")))
+	}
+	return found
+}
+
+// The StatefulSet's page has two rules for kustomize. Each is needed, and each works.
+func TestOwnStatefulSetPatches(t *testing.T) {
+	blocks := map[string][]string{}
+	for _, block := range pagetest.Read(t, "../docs/add-to-statefulset.md").All("yaml") {
+		blocks[block.Heading] = append(blocks[block.Heading], block.Text)
+	}
+
+	t.Run("the port's protocol", func(t *testing.T) {
+		const own = "{apiVersion: v1, kind: Service, metadata: {name: etcd}, spec: {ports: [{name: peer, port: 2380, protocol: TCP}]}}"
+		block := blocks["The Service"][0]
+		for want, patch := range map[string]string{
+			"peer":        block,
+			"etcd-server": strings.Replace(block, "port: 2380", "port: 2380, protocol: TCP", 1),
+		} {
+			got := names(get(patched(t, own, patch)["Service own/etcd"], "spec", "ports"))
+			if !slices.Equal(got, []string{want}) {
+				t.Errorf("the ports are %v, want only %s, with:\n%s", got, want, patch)
+			}
+		}
+	})
+
+	t.Run("the order of init containers", func(t *testing.T) {
+		const own = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}, " +
+			"spec: {template: {spec: {initContainers: [{name: chown, image: busybox}]}}}}"
+		const ours = "      - name: etcdinit\n"
+		for want, first := range map[string]string{
+			"etcdinit promote chown": ours,
+			"chown etcdinit promote": "      - name: chown\n" + ours,
+		} {
+			boot := strings.Replace(blocks["The init container"][0], ours, first, 1)
+			heal := strings.Replace(blocks["Replace a lost volume"][0], ours, first, 1)
+			got := names(get(patched(t, own, boot, heal)["StatefulSet own/etcd"], "spec", "template", "spec", "initContainers"))
+			if strings.Join(got, " ") != want {
+				t.Errorf("the init containers are %v, want %s", got, want)
+			}
+		}
+	})
 }

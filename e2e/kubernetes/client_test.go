@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -153,6 +154,7 @@ func (c *client) voters(t *testing.T, n int, lost string, before memberList) mem
 type worst struct {
 	stall         time.Duration // between two acknowledged writes
 	ready, voters int
+	noQuorum      string // the first moment at which no majority of the voters had ready pods
 }
 
 // during writes all the time while change runs, and then verifies all writes.
@@ -174,18 +176,33 @@ func (c *client) during(t *testing.T, what string, change func()) worst {
 	last := time.Now()
 	repeat(50*time.Millisecond, func() {
 		err := c.put(ctx)
-		if seen.stall = max(seen.stall, time.Since(last)); err == nil {
-			last = time.Now()
+		stall := time.Since(last)
+		seen.stall = max(seen.stall, stall)
+		if err != nil {
+			return
 		}
+		if stall > 2*time.Second {
+			t.Logf("writes have stalled for %.1f s", stall.Seconds())
+		}
+		last = time.Now()
 	})
+	var voters atomic.Pointer[[]member]
 	repeat(250*time.Millisecond, func() {
-		if all, err := api.pods(ctx, c.ns); err == nil {
-			seen.ready = min(seen.ready, len(slices.DeleteFunc(all, func(p pod) bool { return !p.ready() })))
+		all, err := api.pods(ctx, c.ns)
+		if err != nil {
+			return
+		}
+		ready := slices.DeleteFunc(all, func(p pod) bool { return !p.ready() })
+		seen.ready = min(seen.ready, len(ready))
+		if known := voters.Load(); known != nil && seen.noQuorum == "" {
+			seen.noQuorum = missingQuorum(*known, ready)
 		}
 	})
 	repeat(250*time.Millisecond, func() {
 		if list, err := c.list(ctx); err == nil {
-			seen.voters = min(seen.voters, len(slices.DeleteFunc(list.Members, func(m member) bool { return m.IsLearner })))
+			voting := slices.DeleteFunc(list.Members, func(m member) bool { return m.IsLearner })
+			voters.Store(&voting)
+			seen.voters = min(seen.voters, len(voting))
 		}
 	})
 	change()
@@ -197,6 +214,28 @@ func (c *client) during(t *testing.T, what string, change func()) worst {
 	}
 	c.verify(t)
 	return seen
+}
+
+// missingQuorum describes the present moment, unless a majority of the voters have ready pods.
+func missingQuorum(voters []member, ready []pod) string {
+	var running []string
+	for _, m := range voters {
+		if slices.ContainsFunc(ready, func(p pod) bool { return p.Metadata.Name == m.Name }) {
+			running = append(running, m.Name)
+		}
+	}
+	if len(running) > len(voters)/2 {
+		return ""
+	}
+	return fmt.Sprintf("at %s, only %v of %d voters were ready", time.Now().Format(time.TimeOnly), running, len(voters))
+}
+
+// keptQuorum fails unless a majority of the voters had ready pods at all times.
+func (w worst) keptQuorum(t *testing.T) {
+	t.Helper()
+	if w.noQuorum != "" {
+		t.Errorf("the quorum was lost: %s", w.noQuorum)
+	}
 }
 
 // atLeast fails if fewer pods were ready, or fewer members voted, at any time.

@@ -195,6 +195,7 @@ type pod struct {
 		PodIP                 string
 		PodIPs                []struct{ IP string }
 		Phase                 string
+		QOSClass              string
 		Conditions            []struct{ Type, Status string }
 		InitContainerStatuses []containerStatus
 		ContainerStatuses     []containerStatus

@@ -13,67 +13,112 @@ import (
 	"time"
 )
 
-// TestOwnStatefulSet adds the lines of docs/add-to-statefulset.md to a StatefulSet that knows nothing of
-// etcdinit, in each form that the page has.
+// ownPage has the blocks of docs/add-to-statefulset.md as kustomize patches.
+type ownPage struct {
+	*page
+	service, boot, heal, login string
+	// These three are "With flags only": the lines for etcd, the whole block, and the lines for lost volumes.
+	etcdFlags, flagsBoot, flagsHeal string
+}
+
+func readOwnPage(t *testing.T) ownPage {
+	t.Helper()
+	const lostVolume, handoff = "Replace a lost volume", ` *- \{name: handoff.*\n`
+	p := ownPage{page: read(t, "docs/add-to-statefulset.md")}
+	p.service = p.snippet(t, "The Service", 0)
+	p.boot = p.snippet(t, "The init container", 0)
+	p.heal = p.snippet(t, lostVolume, 0)
+	login := p.snippet(t, lostVolume, 2)
+	p.login = podPatch("initContainers", container("etcdinit", login), container("promote", login))
+
+	flags := container("etcd", "command: [etcd]\n"+p.snippet(t, "With flags only", 0))
+	p.etcdFlags = podPatch("containers", flags)
+	p.flagsBoot = edit(t, p.boot, ` *- --config-out.*\n|`+handoff, "")
+	p.flagsBoot = edit(t, p.flagsBoot, `(?s)      - name: etcd\n.*`, flags)
+	p.flagsHeal = edit(t, p.heal, handoff, "")
+	p.flagsHeal = edit(t, p.flagsHeal, ` *args: \[promote.*\n`, indent(p.snippet(t, lostVolume, 1)))
+	return p
+}
+
+// indent moves lines to the depth of a container's fields in a StatefulSet.
+func indent(lines string) string {
+	return regexp.MustCompile(`(?m)^.`).ReplaceAllString(lines, "        $0")
+}
+
+// container is an entry of a list of containers in a StatefulSet.
+func container(name, fields string) string { return "      - name: " + name + "\n" + indent(fields) }
+
+// podPatch is a patch for one list of containers of the StatefulSet etcd.
+func podPatch(list string, containers ...string) string {
+	return ownHead + "  template:\n    spec:\n      " + list + ":\n" + strings.Join(containers, "")
+}
+
+// ownHead begins a patch for the spec of the StatefulSet etcd.
+const ownHead = "apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {name: etcd}\nspec:\n"
+
+// kubectl runs a block of the page, which names no namespace, and returns the output.
+func (p ownPage) kubectl(t *testing.T, ns, title string, n int) string {
+	t.Helper()
+	p.elsewhere(title, n)
+	return must(t, "%s", strings.Replace(p.blocks[title][n], "kubectl", "kubectl -n "+ns, 1))
+}
+
+// check runs the page's two commands for a cluster that has just got the init container.
+func (p ownPage) check(t *testing.T, ns string) {
+	t.Helper()
+	if log := p.kubectl(t, ns, "The init container", 0); !strings.Contains(log, "etcd-0") || strings.Contains(log, `{"level"`) {
+		t.Errorf("the log is not readable text that names the member:\n%s", log)
+	}
+	if list := p.kubectl(t, ns, "The init container", 1); strings.Count(list, ", started,") != 3 {
+		t.Errorf("the page's check does not list three started members:\n%s", list)
+	}
+}
+
+// TestOwnStatefulSet boots a new cluster from SRV records, with the Service's short name. It adds the lines of
+// docs/add-to-statefulset.md to a StatefulSet that knows nothing of etcdinit, in each form that the page has.
 func TestOwnStatefulSet(t *testing.T) {
-	manual := read(t, "docs/add-to-statefulset.md")
-	ports := manual.snippet(t, "The Service", 0)
-	flagsOnly := manual.snippet(t, "With flags only", 0)
-	heal := manual.snippet(t, "Replace a lost volume", 0)
-	flagsHeal := edit(t, heal, `args: \[promote.*\n`, manual.snippet(t, "Replace a lost volume", 1))
-	flagsHeal = edit(t, flagsHeal, ` *- \{name: handoff.*\n`, "")
+	manual := readOwnPage(t)
 	ownVolumes(t)
 
 	for _, form := range []struct{ ns, boot, heal string }{
-		{"own-config-out", manual.snippet(t, "The init container", 0), heal},
-		{"own-flags", flagsOnly, flagsHeal},
+		{"own-config-out", manual.boot, manual.heal},
+		{"own-flags", manual.flagsBoot, manual.flagsHeal},
 	} {
 		t.Run(form.ns, func(t *testing.T) {
-			c := bootOwn(t, form.ns, ports, form.boot)
-			log := must(t, "%s -n %s", manual.blocks["The init container"][0], form.ns)
-			if !strings.Contains(log, "etcd-0") || strings.Contains(log, `{"level"`) {
-				t.Errorf("the log is not readable text that names the member:\n%s", log)
-			}
+			c := bootOwn(t, form.ns, manual.service, form.boot)
+			manual.check(t, form.ns)
 			before := c.voters(t, 3, "", memberList{})
-			check := strings.Replace(manual.blocks["The init container"][1], "kubectl", "kubectl -n "+form.ns, 1)
-			if list := must(t, "%s", check); strings.Count(list, ", started,") != 3 {
-				t.Errorf("the page's check does not list three started members:\n%s", list)
-			}
 			restartOwn(t, c)
 
 			loseVolume(t, form.ns, "etcd-2")
 			refused(t, form.ns, "etcd-2", 42, 2*time.Minute)
-			applyOwn(t, form.ns, ports, form.boot, form.heal, ownQuickReplace)
+			applyOwn(t, form.ns, manual.service, form.boot, form.heal, ownQuickReplace)
 			deletePods(t, form.ns, "etcd-2") // A rollout does not replace a pod that is not ready.
 			after := c.voters(t, 3, "etcd-2", before)
 			if after.Header.ClusterID != before.Header.ClusterID {
 				t.Errorf("cluster %x, want %x", after.Header.ClusterID, before.Header.ClusterID)
 			}
-			// The members that already vote get the sidecar, too.
-			must(t, "kubectl -n %s rollout status statefulset/etcd --timeout=5m", form.ns)
-			allReady(t, form.ns, 3, 2*time.Minute)
+			rolledOut(t, form.ns) // The members that already vote get the sidecar, too.
 			connect(t, form.ns, "", service("etcd-2.etcd", form.ns)).inherit(c).verify(t)
 		})
 	}
 
 	t.Run("two users", func(t *testing.T) {
-		c := bootOwn(t, "own-users", ports, edit(t, flagsOnly, `runAsUser: 1001`, "runAsUser: 65532"))
+		c := bootOwn(t, "own-users", manual.service, edit(t, manual.flagsBoot, `runAsUser: 1001`, "runAsUser: 65532"))
+		restartOwn(t, c)
+	})
+
+	t.Run("root", func(t *testing.T) {
+		boot := edit(t, manual.boot, ` *runAsNonRoot.*\n`, "")
+		boot = edit(t, boot, `runAsUser: 1001`, "runAsUser: 0")
+		imageUser := podPatch("containers", container("etcd", "securityContext: null\n"))
+		c := bootOwn(t, "own-root", manual.service, boot, imageUser)
 		restartOwn(t, c)
 	})
 }
 
 // ownQuickReplace shortens the five minutes before a replacement.
-const ownQuickReplace = `apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: etcd}
-spec:
-  template:
-    spec:
-      initContainers:
-      - name: etcdinit
-        env:
-        - {name: ETCDINIT_REPLACE_AFTER, value: 5s}
-`
+var ownQuickReplace = podPatch("initContainers", container("etcdinit", "env: [{name: ETCDINIT_REPLACE_AFTER, value: 5s}]\n"))
 
 // inherit makes a client expect the writes of another one.
 func (c *client) inherit(other *client) *client {
@@ -115,23 +160,40 @@ done | kubectl apply -f -`, dir)
 }
 
 // applyOwn applies testdata/own.yaml with these patches. Where a patch has a comment for etcd's other
-// arguments, it gets those of that file.
+// arguments, it gets all arguments of that file, including those that the page says to remove.
 func applyOwn(t *testing.T, ns string, patches ...string) {
 	t.Helper()
-	plain, err := os.ReadFile("testdata/own.yaml")
+	plain := testdata(t, "own.yaml")
+	arguments := strings.Join(regexp.MustCompile(`(?m)^ *- --.*\n`).FindAllString(plain, -1), "")
+	// The variable that those arguments use moves with them.
+	env := podPatch("initContainers", container("etcdinit", "env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]\n"))
+	applyPatched(t, ns, plain, strings.NewReplacer(otherArguments, arguments), append(patches, env))
+}
+
+// otherArguments is the line of the page's blocks that stands for the reader's own arguments.
+const otherArguments = "        # etcd's other arguments\n"
+
+func testdata(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	arguments := strings.Join(regexp.MustCompile(`(?m)^ *- --.*\n`).FindAllString(string(plain), -1), "")
+	return string(text)
+}
+
+// applyPatched applies a manifest with kustomize patches, into which the reader's own values are written.
+func applyPatched(t *testing.T, ns, manifest string, values *strings.Replacer, patches []string) {
+	t.Helper()
 	version := must(t, `sed -n 's/^appVersion: //p' deploy/helm/Chart.yaml`)
 	text := fmt.Sprintf("namespace: %s\nresources: [own.yaml]\nimages: [{name: gcr.io/etcd-development/etcd, newTag: v%s}]\npatches:\n",
 		ns, version)
 	for _, patch := range patches {
-		text += fmt.Sprintf("- patch: %q\n", strings.ReplaceAll(patch, "        # etcd's other arguments\n", arguments))
+		text += fmt.Sprintf("- patch: %q\n", values.Replace(patch))
 	}
 	dir := kustomization(t, ns, text)
 	_, source := work(t)
-	if err := os.WriteFile(filepath.Join(source, dir, "own.yaml"), plain, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(source, dir, "own.yaml"), []byte(manifest), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	must(t, "kubectl apply -k %s", dir)

@@ -43,6 +43,10 @@ for minor in 3.5 3.6; do
 	[ $minor = 3.6 ] || "$dir/images/archive" "gcr.io/etcd-development/etcd:v$("$tool/etcd" --version | sed -n 's/^etcd Version: //p')" \
 		"$dir/images/etcd-$minor.tar" /usr/local/bin/etcd "${programs[@]}"
 done
+# For a StatefulSet of one's own: etcd with a shell, and with /var/run as a link, as in images that are based on Debian.
+tool=$ETCDINIT_TOOLS_DIR/etcd-3.6
+"$dir/images/archive" localhost/debian-layout:3.6 "$dir/images/debian.tar" /usr/local/bin/etcd \
+	"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$(command -v busybox)=/bin/sh" link:/run=/var/run
 
 cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"

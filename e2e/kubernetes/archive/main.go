@@ -3,7 +3,8 @@
 //
 //	archive IMAGE ARCHIVE COMMAND FILE=PATH...
 //
-// COMMAND is what the image runs; each FILE appears in it at the absolute PATH.
+// COMMAND is what the image runs; each FILE appears in it at the absolute PATH. A FILE of the form
+// link:TARGET makes PATH a symbolic link.
 package main
 
 import (
@@ -41,10 +42,6 @@ func write(image, archive, command string, files []string) error {
 		if !ok || !path.IsAbs(target) {
 			return fmt.Errorf("%q is not FILE=PATH with an absolute path", file)
 		}
-		data, err := os.ReadFile(source)
-		if err != nil {
-			return err
-		}
 		var folders []string
 		for dir := path.Dir(target); !made[dir]; dir = path.Dir(dir) {
 			made[dir] = true
@@ -55,7 +52,7 @@ func write(image, archive, command string, files []string) error {
 				return err
 			}
 		}
-		if err := add(w, strings.TrimPrefix(target, "/"), 0o755, tar.TypeReg, data); err != nil {
+		if err := addFile(w, strings.TrimPrefix(target, "/"), source); err != nil {
 			return err
 		}
 	}
@@ -90,6 +87,18 @@ func write(image, archive, command string, files []string) error {
 		return err
 	}
 	return os.WriteFile(archive, out.Bytes(), 0o600)
+}
+
+// addFile writes a program or a symbolic link.
+func addFile(w *tar.Writer, name, source string) error {
+	if target, isLink := strings.CutPrefix(source, "link:"); isLink {
+		return w.WriteHeader(&tar.Header{Name: name, Linkname: target, Mode: 0o777, Typeflag: tar.TypeSymlink, ModTime: time.Unix(0, 0)})
+	}
+	data, err := os.ReadFile(source)
+	if err != nil {
+		return err
+	}
+	return add(w, name, 0o755, tar.TypeReg, data)
 }
 
 // add writes one entry.
