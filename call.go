@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
@@ -38,10 +39,10 @@ func newCall(cfg *Config) *call {
 // readEtcd checks the settings that every call uses, and reads etcd's configuration.
 func (c *call) readEtcd() (*etcdconf.Config, error) {
 	if c.ConfigFile == "" {
-		return nil, usage(errors.New("no configuration of etcd: Config.ConfigFile is empty"))
+		return nil, exit.Usage(errors.New("no configuration of etcd: Config.ConfigFile is empty"))
 	}
 	if err := setup.CheckTimeout(c.Timeout); err != nil {
-		return nil, usage(err)
+		return nil, exit.Usage(err)
 	}
 	return etcdconf.Read(c.ConfigFile, nil, nil)
 }

@@ -96,11 +96,3 @@ func interruption(ctx context.Context) error {
 	}
 	return &exit.Error{Status: exit.Interrupted, Reason: exit.ReasonInterrupted, Msg: context.Cause(ctx).Error()}
 }
-
-// usage is the error for a wrong Config. It is nil if err is.
-func usage(err error) error {
-	if err == nil {
-		return nil
-	}
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
@@ -116,7 +117,7 @@ func (c *call) agentConfig(ctx context.Context) (agent.Config, error) {
 	peers := c.peerOptions()
 	sourceErr := setup.SetSource(&peers, etcd)
 	if err := errors.Join(c.checkOutput(), c.checkOneSource(), sourceErr); err != nil {
-		return agent.Config{}, usage(err)
+		return agent.Config{}, exit.Usage(err)
 	}
 	access := setup.ClientAccess(etcd)
 	cfg := agent.Config{
@@ -130,7 +131,7 @@ func (c *call) agentConfig(ctx context.Context) (agent.Config, error) {
 	}
 	setup.SetAccess(&cfg, &access)
 	joinErr := setup.SetIfRunning(&cfg, string(c.IfRunning), cmp.Or(c.ReplaceAfter, setup.DefaultReplaceAfter))
-	seedingErr := cmp.Or(usage(joinErr), setup.CheckSize(cfg.Node), setup.CheckReplaceTime(&cfg))
+	seedingErr := cmp.Or(exit.Usage(joinErr), setup.CheckSize(cfg.Node), setup.CheckReplaceTime(&cfg))
 	cfg.CheckSeeding = func(context.Context) error { return seedingErr }
 	err = setup.CheckLaunch(&cfg, nil, nil)
 	return cfg, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/app/outputs"
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/base/envfile"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -154,9 +155,10 @@ ETCDINIT_* variable.`,
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
 			a.obeyLogFormat()
 			if flag, ok := unknownFlag(err); ok {
-				return usageWithHints("flag --"+flag+" is not allowed before the command", "flags come after the command: etcdinit COMMAND --"+flag)
+				return exit.UsageWithHints("flag --"+flag+" is not allowed before the command",
+					"flags come after the command: etcdinit COMMAND --"+flag)
 			}
-			return usage(err)
+			return exit.Usage(err)
 		},
 		Flags: logFlags("ETCDINIT_LOG_LEVEL", "ETCDINIT_LOG_FORMAT"),
 		Before: func(c *cli.Context) error {
@@ -189,11 +191,4 @@ func unfiltered(w io.Writer) io.Writer {
 }
 
 // lookupEnv reads from the given environment.
-func (a *app) lookupEnv(name string) string {
-	for _, kv := range a.Environ {
-		if value, ok := strings.CutPrefix(kv, name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
+func (a *app) lookupEnv(name string) string { return envfile.Get(a.Environ, name) }

@@ -41,7 +41,7 @@ func (cfg clusterConfig) search() *locate.Search {
 func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, error) {
 	cfg := clusterConfig{timeout: o.discovery.timeout, progress: a.progress}
 	if err := setup.CheckTimeout(cfg.timeout); err != nil {
-		return cfg, usage(err)
+		return cfg, exit.Usage(err)
 	}
 	given := len(o.access.endpoints()) > 0
 	inherited := given && !a.settings.Typed("endpoints") && a.lookupEnv("ETCDINIT_ENDPOINTS") == ""
@@ -75,7 +75,7 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 	}
 	cfg.commands.Access, err = a.access(c.Context, etcd)
 	if err != nil {
-		return cfg, usage(err)
+		return cfg, exit.Usage(err)
 	}
 	if fromSRV {
 		err = a.useEtcdctlSRV(c.Context, &cfg, &o.discovery, etcd)

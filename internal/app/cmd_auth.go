@@ -9,6 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 func (a *app) authCommand() command {
@@ -47,7 +48,7 @@ another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refus
 
 func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 	if c.Args().Present() { // The error leaves out the argument, because it may be the password.
-		return usageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
+		return exit.UsageWithHints("auth enable takes no arguments", seeHelp("auth enable"))
 	}
 	cfg, err := a.clusterConfig(c, o)
 	if err != nil {
@@ -84,9 +85,10 @@ func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 func takeRootPassword(access *etcdclient.Access) (string, error) {
 	switch {
 	case access.User != "" && access.User != etcdclient.Root:
-		return "", usageWithHints("auth enable is for the user root, but another user is set", "remove --user, ETCDINIT_USER and ETCDCTL_USER")
+		return "", exit.UsageWithHints("auth enable is for the user root, but another user is set",
+			"remove --user, ETCDINIT_USER and ETCDCTL_USER")
 	case access.Password == "":
-		return "", usageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
+		return "", exit.UsageWithHints("the password for root is missing", "set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD")
 	}
 	password := access.Password
 	access.User = ""

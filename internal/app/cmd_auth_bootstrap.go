@@ -9,6 +9,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/auth"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 type authBootstrapOptions struct {
@@ -50,7 +51,7 @@ with --check: not done yet; 40 etcd refused.`,
 
 func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 	if c.Args().Present() { // The error leaves out the argument, because it may be the password.
-		return usageWithHints("auth bootstrap takes no arguments", seeHelp("auth bootstrap"))
+		return exit.UsageWithHints("auth bootstrap takes no arguments", seeHelp("auth bootstrap"))
 	}
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
@@ -72,7 +73,7 @@ func (a *app) runAuthBootstrap(c *cli.Context, o *authBootstrapOptions) error {
 		func() (string, error) {
 			access, err = a.access(c.Context, etcd)
 			if err != nil {
-				return "", usage(err)
+				return "", exit.Usage(err)
 			}
 			return takeRootPassword(&access)
 		})

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // The scripts ask the program itself for the possible words, so they are always up to date.
@@ -26,11 +28,11 @@ func (a *app) completionCommand() command {
 		ignoresVariables: true,
 		run: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usage(errors.New("completion takes one shell: bash, zsh or fish"))
+				return exit.Usage(errors.New("completion takes one shell: bash, zsh or fish"))
 			}
 			script, err := completions.ReadFile("completion/" + c.Args().First())
 			if err != nil {
-				return usage(fmt.Errorf("no completion for %q: bash, zsh or fish", c.Args().First()))
+				return exit.Usage(fmt.Errorf("no completion for %q: bash, zsh or fish", c.Args().First()))
 			}
 			fmt.Fprint(a.Out, string(script))
 			return nil

@@ -19,7 +19,7 @@ func (a *app) copyCommand() command {
 		hidden:    true,
 		run: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
+				return exit.UsageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
 			}
 			if err := copySelf(c.Args().First()); err != nil {
 				return &exit.Error{Status: exit.Write, Reason: exit.ReasonWriteFailed, Msg: "cannot copy this program", Err: err}

@@ -91,7 +91,7 @@ func parseSize(text string) (int64, bool) {
 func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	minFree, ok := parseSize(cmp.Or(o.minFree, defaultMinFree))
 	if !ok {
-		return usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", o.minFree))
+		return exit.Usage(fmt.Errorf("--min-free %q is not a size such as 0, 100MiB or 1.5GB", o.minFree))
 	}
 	cfg, err := a.clusterConfig(c, &o.nodeOptions)
 	if err != nil {

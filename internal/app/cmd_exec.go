@@ -51,7 +51,7 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	a.progress.LogLongWaits()
 	command := c.Args().Slice()
 	if len(command) == 0 {
-		return usageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")
+		return exit.UsageWithHints("exec needs the command to run", "usage: etcdinit exec [flags] -- etcd [etcd flags]")
 	}
 	program, err := launch.Find(command, a.Environ, a.log)
 	if err != nil {
@@ -108,7 +108,7 @@ func checkEtcdCommand(command []string) error {
 		return err
 	}
 	if flag := misplaced(command[1:]); flag != "" {
-		return usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
+		return exit.Usage(fmt.Errorf("--%s is a flag of etcdinit, not of etcd: write it before --", flag))
 	}
 	return nil
 }

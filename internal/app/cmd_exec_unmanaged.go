@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
 
@@ -64,7 +65,7 @@ func mayHaveProxy(ctx context.Context, o *startOptions, program launch.Program) 
 // start a member, so that start is an unchecked one. No etcd starts a member in a proxy's directory.
 func (a *app) execProxy(c *cli.Context, o *startOptions, etcd *etcdconf.Config, program launch.Program) error {
 	if hasEtcdFlags(c) {
-		return usageWithHints("a v2 proxy does not get the settings of etcd that are before --", "write them after --")
+		return exit.UsageWithHints("a v2 proxy does not get the settings of etcd that are before --", "write them after --")
 	}
 	if o.etcdVersion == "" && !hasEntry(etcd.DataDir, "proxy") {
 		return a.execUnchecked(c, o, etcd, "the proxy setting and an unknown version of etcd", program)

@@ -75,15 +75,15 @@ func checkRemoveArgs(c *cli.Context, o *removeOptions) error {
 	hasDownTo := c.IsSet("down-to")
 	switch {
 	case hasDownTo && len(names) > 0:
-		return usageWithHints("--down-to cannot be combined with member names", "remove one of the two")
+		return exit.UsageWithHints("--down-to cannot be combined with member names", "remove one of the two")
 	case hasDownTo && o.downTo < 1:
-		return usage(fmt.Errorf("--down-to %d: a cluster has at least one member", o.downTo))
+		return exit.Usage(fmt.Errorf("--down-to %d: a cluster has at least one member", o.downTo))
 	case c.IsSet("if-exists") && (!hasDownTo || o.ifExists == "" || len(o.access.endpoints()) == 0):
-		return usageWithHints("--if-exists needs a name, --down-to and --endpoints", seeHelp("members remove"))
+		return exit.UsageWithHints("--if-exists needs a name, --down-to and --endpoints", seeHelp("members remove"))
 	case hasDownTo:
 		return nil
 	case len(names) == 0 || slices.Contains(names, ""):
-		return usageWithHints("the name or ID of a member is missing", "usage: "+form)
+		return exit.UsageWithHints("the name or ID of a member is missing", "usage: "+form)
 	}
 	return nil
 }

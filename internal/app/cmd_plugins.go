@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/execplugin"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/plugins"
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
@@ -174,18 +175,18 @@ func parameters(info plugins.Info) string {
 // pluginArgs reads NAME key=value...
 func (a *app) pluginArgs(c *cli.Context, o *pluginOptions) (name string, query url.Values, err error) {
 	if !c.Args().Present() {
-		return "", nil, usageWithHints("the plugin's name is missing", seeHelp(a.command.fullName))
+		return "", nil, exit.UsageWithHints("the plugin's name is missing", seeHelp(a.command.fullName))
 	}
 	query = url.Values{}
 	for _, arg := range c.Args().Tail() {
 		key, value, ok := strings.Cut(arg, "=")
 		if !ok || key == "" || strings.HasPrefix(key, "-") {
-			return "", nil, usageWithHints(fmt.Sprintf("%q is not key=value", arg), "flags come before the plugin's name")
+			return "", nil, exit.UsageWithHints(fmt.Sprintf("%q is not key=value", arg), "flags come before the plugin's name")
 		}
 		query.Add(key, value)
 	}
 	if o.size < 0 {
-		return "", nil, usage(fmt.Errorf("--size %d: a cluster has at least one member", o.size))
+		return "", nil, exit.Usage(fmt.Errorf("--size %d: a cluster has at least one member", o.size))
 	}
 	return c.Args().First(), query, nil
 }
@@ -227,11 +228,11 @@ func (a *app) runPluginsTest(c *cli.Context, o *pluginOptions) error {
 				}
 			}
 		case len(values) > 1:
-			return usage(fmt.Errorf("%s is given %d times", key, len(values)))
+			return exit.Usage(fmt.Errorf("%s is given %d times", key, len(values)))
 		case key == "timeout":
 			opts.Timeout, err = time.ParseDuration(values[0])
 			if err != nil || opts.Timeout <= 0 {
-				return usage(fmt.Errorf("timeout=%s is not a duration such as 30s", values[0]))
+				return exit.Usage(fmt.Errorf("timeout=%s is not a duration such as 30s", values[0]))
 			}
 		default:
 			opts.Parameters[key] = values[0]

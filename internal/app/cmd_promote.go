@@ -13,6 +13,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
 
@@ -106,7 +107,7 @@ func (a *app) runPromote(c *cli.Context, o *promoteOptions) error {
 	}
 	// The access settings are checked without etcd's, because only its own mistakes end a sidecar.
 	if _, err := a.accessSettings(&etcdconf.Config{}); err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	preferTLS, err := a.readEtcdctl(false)
 	if err != nil {
@@ -131,7 +132,7 @@ func (a *app) promote(c *cli.Context, o *promoteOptions, preferTLS *locate.Prefe
 	}
 	access, err := a.access(c.Context, etcd)
 	if err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	ctx, stop := promotion.WhileRunning(c.Context, beside)
 	cfg := promotion.Options{

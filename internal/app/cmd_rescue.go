@@ -124,7 +124,7 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 
 func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
 	if o.rebirth && o.asMember != "" {
-		return usageWithHints("--rebirth and --as-member cannot be combined",
+		return exit.UsageWithHints("--rebirth and --as-member cannot be combined",
 			"--rebirth makes a new cluster from the newest disk", "--as-member takes the place of a member that never started")
 	}
 	if o.rebirth {
@@ -137,7 +137,7 @@ func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
 func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	id, err := types.IDFromString(o.asMember)
 	if err != nil || id == 0 {
-		return usageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
+		return exit.UsageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
 	}
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
@@ -154,7 +154,7 @@ func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	access, accessErr := a.access(c.Context, etcd)
 	owner, volumeErr := o.volume.check()
 	if err := errors.Join(accessErr, volumeErr); err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	if access.User != "" && access.Password != "" {
 		return takeover.PasswordRefusal()

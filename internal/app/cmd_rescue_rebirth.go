@@ -37,7 +37,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	}
 	r := recovery.Options{Node: node, Bump: o.bumpRevision, RequireMark: o.volume.marker}
 	if r.Bump > barrier.MaxBump {
-		return usage(fmt.Errorf("--bump-revision %d: etcd's revisions end at %d", r.Bump, int64(math.MaxInt64)))
+		return exit.Usage(fmt.Errorf("--bump-revision %d: etcd's revisions end at %d", r.Bump, int64(math.MaxInt64)))
 	}
 	if !c.IsSet("bump-revision") {
 		r.Bump = restore.RevisionTarget(time.Now())
@@ -45,7 +45,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	}
 	r.Owner, err = o.volume.check()
 	if err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	r.WithDiscovery = func(source string) string {
 		words := a.invocation(c, fixcmd.EtcdStart{}).Words(fixcmd.Setting{Name: "discovery", Value: source})
@@ -60,12 +60,12 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if !dryRun {
 		r.Of, err = types.IDFromString(o.oldCluster)
 		if err != nil || r.Of == 0 {
-			return usageWithHints("rescue --rebirth needs --old-cluster ID",
+			return exit.UsageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}
 		r.AtLeast, err = parseAtLeast(o.atLeast)
 		if err != nil {
-			return usage(err)
+			return exit.Usage(err)
 		}
 		if noEtcd != nil {
 			return noEtcd
@@ -101,7 +101,7 @@ func findEtcd(name string) (string, error) {
 		path, err = filepath.Abs(path)
 	}
 	if err != nil {
-		return "", usageWithHints("there is no etcd for the recovery to run: --etcd: "+err.Error(),
+		return "", exit.UsageWithHints("there is no etcd for the recovery to run: --etcd: "+err.Error(),
 			"set --etcd to an etcd of the minor version that ran here",
 			"if etcd runs only in a container, take the program from its image or from etcd's release")
 	}

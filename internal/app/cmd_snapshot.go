@@ -4,6 +4,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -29,13 +30,13 @@ func (a *app) tempDirs() []string {
 func (a *app) storeArgument(c *cli.Context, s3 snapstore.S3Options) (snapstore.Store, error) {
 	given := a.settings.Location
 	if given == "" && c.NArg() != 1 {
-		return nil, usageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
+		return nil, exit.UsageWithHints(a.command.fullName+" needs exactly one location, a directory or s3://bucket/prefix",
 			"usage: etcdinit "+a.command.fullName+" [flags] LOCATION",
 			"if nothing else is given, it is "+settings.LocationVariable+" in /etc/etcd/"+settings.EnvFile)
 	}
 	at, err := snapstore.ParseLocation(given)
 	if err != nil {
-		return nil, usage(err)
+		return nil, exit.Usage(err)
 	}
 	return snapstore.NewStore(at, s3), nil
 }

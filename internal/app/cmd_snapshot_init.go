@@ -3,6 +3,7 @@ package app
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -44,7 +45,7 @@ func (a *app) runSnapshotInit(c *cli.Context, o *snapshotInitOptions) error {
 	}
 	at := store.Location()
 	if at.Dir == "" {
-		return usageWithHints("snapshot init is only for a directory", "a prefix in a bucket needs no preparation")
+		return exit.UsageWithHints("snapshot init is only for a directory", "a prefix in a bucket needs no preparation")
 	}
 	if err := snapstore.MakeDirectory(at, !o.noWriteTest); err != nil {
 		return err

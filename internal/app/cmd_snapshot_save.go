@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -129,7 +130,7 @@ func (a *app) saveSnapshot(c *cli.Context, o *saveOptions) (*backup.Result, erro
 	policy, policyErr := o.readPolicy(c)
 	compression, compressionErr := o.readCompression()
 	if err = errors.Join(policyErr, compressionErr); err != nil {
-		return nil, usage(err)
+		return nil, exit.Usage(err)
 	}
 	cfg, err := a.clusterConfig(c, &o.nodeOptions)
 	if err != nil {
@@ -160,10 +161,10 @@ func (o *saveOptions) readPolicy(c *cli.Context) (snapstore.Policy, error) {
 	case err != nil:
 		return policy, err
 	case c.IsSet("keep") && policy.Keep < 1:
-		return policy, usageWithHints(fmt.Sprintf("--keep %d: at least one snapshot must be kept", policy.Keep),
+		return policy, exit.UsageWithHints(fmt.Sprintf("--keep %d: at least one snapshot must be kept", policy.Keep),
 			"to keep all snapshots, leave out --keep and --keep-for")
 	case o.keepFor != "" && keepFor == 0:
-		return policy, usageWithHints("--keep-for must be longer than 0", "to keep all snapshots, leave out --keep and --keep-for")
+		return policy, exit.UsageWithHints("--keep-for must be longer than 0", "to keep all snapshots, leave out --keep and --keep-for")
 	}
 	return policy, nil
 }

@@ -65,7 +65,7 @@ age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
 func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 	path := a.settings.Location
 	if path == "" && c.NArg() != 1 {
-		return usageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
+		return exit.UsageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}
 	pace := progress.NewPace()
 	content, err := a.readSnapshot(c.Context, o, path, func(read, size int64) {
@@ -122,7 +122,7 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 func (a *app) readSnapshot(ctx context.Context, o *statusOptions, place string, onRead func(read, size int64)) (*seed.Content, error) {
 	source, err := snapshot.Parse(place)
 	if err != nil {
-		return nil, usage(err)
+		return nil, exit.Usage(err)
 	}
 	a.connectSource(source, o.location, o.timeout)
 	return inTempDir(a.tempDirs(), func(dir string) (*seed.Content, error) {

@@ -118,7 +118,7 @@ func (o *verifyOptions) checkValues() error {
 	var unused agent.Config
 	_, markerErr := o.volume.readMarker()
 	if err := errors.Join(o.wrong.err(), markerErr, o.readQuorum(&unused), o.readJoin(&unused)); err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // command declares a command and its properties. Shared code reads these properties, and never
@@ -115,7 +116,7 @@ func (a *app) buildTopLevel(cmd command) *cli.Command {
 	if run := built.Action; run != nil && cmd.argsUsage == "" {
 		built.Action = func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usageWithHints(fmt.Sprintf("unexpected argument %q", c.Args().First()), seeHelp(cmd.name))
+				return exit.UsageWithHints(fmt.Sprintf("unexpected argument %q", c.Args().First()), seeHelp(cmd.name))
 			}
 			return run(c)
 		}
@@ -161,7 +162,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 	}
 	built.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
 		a.obeyLogFormat()
-		return usageWithHints(err.Error(), suggestFlag(err, built, cmd.flagHints), suggestUnit(err, built), seeHelp(fullName))
+		return exit.UsageWithHints(err.Error(), suggestFlag(err, built, cmd.flagHints), suggestUnit(err, built), seeHelp(fullName))
 	}
 	if cmd.run == nil {
 		return built

@@ -31,7 +31,7 @@ func etcdctlBool(env environment, name string) (bool, error) {
 	}
 	value, err := strconv.ParseBool(env(name))
 	if err != nil {
-		return false, usageWithHints(fmt.Sprintf("%s is %q, but must be true or false", name, env(name)), "correct or unset "+name)
+		return false, exit.UsageWithHints(fmt.Sprintf("%s is %q, but must be true or false", name, env(name)), "correct or unset "+name)
 	}
 	return value, nil
 }
@@ -94,7 +94,7 @@ func (a *app) useEtcdctlSRV(ctx context.Context, cfg *clusterConfig, o *discover
 	}
 	peers, err := a.peerOptions(o, etcd)
 	if err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	records := locate.ClientSRV{
 		Domain: a.lookupEnv(etcdctlSRV), Suffix: a.lookupEnv(etcdctlSRVName), OnlyTLS: !anyScheme, Servers: peers.DNSServers,

@@ -65,18 +65,7 @@ func withinLimit(front, own []string) []string {
 
 // noCommand is the error for an unknown command, such as "restore" or "snapshot restore".
 func (a *app) noCommand(name string) error {
-	return usageWithHints("no such command: "+name, append(a.suggestCommand(name), seeHelp(""))...)
-}
-
-// usage is the error for a command line that cannot be run.
-func usage(err error) error {
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
-}
-
-// usageWithHints is a usage error with those of the hints that are not empty.
-func usageWithHints(cause string, hints ...string) error {
-	hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
+	return exit.UsageWithHints("no such command: "+name, append(a.suggestCommand(name), seeHelp(""))...)
 }
 
 func seeHelp(command string) string {

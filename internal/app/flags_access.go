@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
@@ -81,13 +82,13 @@ func (a *app) accessSettings(etcd *etcdconf.Config) (etcdclient.Access, error) {
 		access.KeyFile = key
 	}
 	if (access.CertFile == "") != (access.KeyFile == "") {
-		return access, usageWithHints("only one of the client certificate and its key is set",
+		return access, exit.UsageWithHints("only one of the client certificate and its key is set",
 			"set both ETCDINIT_CERT and ETCDINIT_KEY (or ETCDCTL_CERT and ETCDCTL_KEY)")
 	}
 	skip := given(skipVerify)
 	unchecked, err := strconv.ParseBool(cmp.Or(skip, "false"))
 	if err != nil {
-		return access, usageWithHints(fmt.Sprintf("%s is %q, but must be true or false", skipVerify, skip),
+		return access, exit.UsageWithHints(fmt.Sprintf("%s is %q, but must be true or false", skipVerify, skip),
 			"correct ETCDINIT_INSECURE_SKIP_TLS_VERIFY or ETCDCTL_INSECURE_SKIP_TLS_VERIFY")
 	}
 	access.Insecure = access.Insecure || unchecked

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // passwordFileLimit is the size in bytes of the largest password file.
@@ -30,9 +31,9 @@ func readLogin(given *settings.Resolved, access *etcdclient.Access) error {
 		password.Value = ""
 		access.PasswordFile = file.Value
 	case file.Origin != settings.Default && file.Origin == password.Origin:
-		return usageWithHints("both a password and a password file are set", "remove one of the two")
+		return exit.UsageWithHints("both a password and a password file are set", "remove one of the two")
 	case user.Value != "" && password.Origin == settings.Default:
-		return usageWithHints(fmt.Sprintf("user %q has no password", user.Value),
+		return exit.UsageWithHints(fmt.Sprintf("user %q has no password", user.Value),
 			"set --password-file, ETCDINIT_PASSWORD_FILE or ETCDINIT_PASSWORD, or write NAME:PASSWORD")
 	}
 	access.User = user.Value
@@ -45,16 +46,16 @@ func readPassword(ctx context.Context, path string) (string, error) {
 	const hint = "set --password-file or ETCDINIT_PASSWORD_FILE to a readable file with the password as its only line"
 	data, err := smallfile.ReadWithin(ctx, path, passwordFileLimit)
 	if err != nil {
-		return "", usageWithHints("cannot read the password file: "+err.Error(), hint)
+		return "", exit.UsageWithHints("cannot read the password file: "+err.Error(), hint)
 	}
 	password := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n")
 	switch {
 	case password == "":
-		return "", usageWithHints("the password file "+path+" is empty", hint)
+		return "", exit.UsageWithHints("the password file "+path+" is empty", hint)
 	case !utf8.ValidString(password) || strings.Contains(password, "\x00"):
-		return "", usageWithHints("the password file "+path+" is not UTF-8 text", hint)
+		return "", exit.UsageWithHints("the password file "+path+" is not UTF-8 text", hint)
 	case strings.ContainsAny(password, "\r\n"):
-		return "", usageWithHints("the password file "+path+" has more than one line", hint)
+		return "", exit.UsageWithHints("the password file "+path+" has more than one line", hint)
 	}
 	return password, nil
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // wrongValues has, by the flag's name, the error of each lenient flag whose value cannot be parsed.
@@ -94,7 +96,7 @@ func (v lenientValue) Set(text string) error {
 		if _, isDuration := v.Get().(time.Duration); isDuration && text != "" && strings.Trim(text, "0123456789") == "" {
 			hint = fmt.Sprintf("did you mean --%s=%ss?", name, text)
 		}
-		v.of.wrong[name] = usageWithHints(fmt.Sprintf("--%s %q is not %s", name, text, v.of.expected), hint)
+		v.of.wrong[name] = exit.UsageWithHints(fmt.Sprintf("--%s %q is not %s", name, text, v.of.expected), hint)
 		return v.Getter.Set(before) // A failed Set leaves zero, and a --replace-after of 0 is a real setting.
 	}
 	return nil

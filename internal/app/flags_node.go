@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
@@ -118,7 +119,7 @@ func (a *app) readNode(c *cli.Context, o *nodeOptions, etcd *etcdconf.Config, th
 	node.Discovery, err = a.peerOptions(&o.discovery, etcd)
 	err = errors.Join(err, setup.CheckTimeout(node.Timeout))
 	if err != nil {
-		return node, usage(err)
+		return node, exit.Usage(err)
 	}
 	return node, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
@@ -34,7 +35,7 @@ func locationTimeoutFlag(timeout *time.Duration, usage string) cli.Flag {
 		Name: "timeout", Value: time.Minute, EnvVars: []string{"ETCDINIT_TIMEOUT"}, Usage: usage + "; 0 means no limit",
 		Action: func(_ *cli.Context, limit time.Duration) error {
 			if limit < 0 {
-				return usageWithHints("--timeout " + limit.String() + " is negative; 0 means no limit")
+				return exit.UsageWithHints("--timeout " + limit.String() + " is negative; 0 means no limit")
 			}
 			return nil
 		},

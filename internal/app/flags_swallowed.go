@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // checkSwallowedFlag refuses a flag that has taken the next flag as its value, as happens after an unset
@@ -36,7 +37,7 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 		if cmd.takesEtcdArguments && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
-		return usageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
+		return exit.UsageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
 			"give --"+name+" a value, or remove it")
 	}
 	return nil

@@ -124,12 +124,12 @@ func (a *app) prepareOutput(c *cli.Context) error {
 		}
 	}
 	if err := a.openLog(cmp.Or(given("log-level"), "info"), format); err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	output := c.String("output")
 	a.jsonOutput = output == "json"
 	if !a.jsonOutput && output != "table" && output != "" {
-		return usage(fmt.Errorf("-o %q is not table or json", output))
+		return exit.Usage(fmt.Errorf("-o %q is not table or json", output))
 	}
 	return nil
 }

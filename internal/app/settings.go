@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // readSettings resolves the settings of the command before it runs, and gives its flags the values from
@@ -30,7 +31,7 @@ func (a *app) readSettings(c *cli.Context) (err error) {
 			}
 		}
 		if v.Flag != "" && c.Set(v.Flag, v.Value) != nil {
-			return usageWithHints(v.File+": "+v.Variable+" is not a valid value for --"+v.Flag,
+			return exit.UsageWithHints(v.File+": "+v.Variable+" is not a valid value for --"+v.Flag,
 				"correct it there; as in systemd, a comment must have a line of its own")
 		}
 	}
@@ -111,12 +112,12 @@ func (a *app) checkVariables() (objections etcdconf.Objections) {
 		name, value, _ := strings.Cut(kv, "=")
 		if isQuoted(value) && (strings.HasPrefix(name, settings.Prefix) || strings.HasPrefix(name, "ETCD_")) {
 			const hint = "remove the quotes; docker run --env-file keeps them in the value"
-			objections.AddLost(name, usageWithHints("the value of "+name+" includes quotes", hint))
+			objections.AddLost(name, exit.UsageWithHints("the value of "+name+" includes quotes", hint))
 		}
 	}
 	for _, v := range a.settings.Unknown {
 		if v.Suggestion != "" {
-			objections.AddLost(v.Name, usageWithHints("no such variable: "+v.Name, "did you mean "+v.Suggestion+"?"))
+			objections.AddLost(v.Name, exit.UsageWithHints("no such variable: "+v.Name, "did you mean "+v.Suggestion+"?"))
 		}
 	}
 	a.misspelt = nil

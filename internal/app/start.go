@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
@@ -164,7 +165,8 @@ func (o *startOptions) restartCheckFlag() cli.Flag {
 func (o *startOptions) etcdVersionFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "etcd-version", EnvVars: []string{"ETCDINIT_ETCD_VERSION"}, Category: groupSafe,
-		Usage:       "`VERSION` of the etcd that will run here, or its absolute path, to refuse data and flags that it cannot use (exec asks etcd itself)",
+		Usage: "`VERSION` of the etcd that will run here, or its absolute path, to refuse data and flags that it cannot use " +
+			"(exec asks etcd itself)",
 		Destination: &o.etcdVersion,
 	}
 }
@@ -197,7 +199,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 		Handoff:       handoff.Options{EnvFile: o.envFile, ConfigOut: o.configOut, ListenSelf: o.listenSelf, Owner: owner},
 	}
 	if err := errors.Join(nodeErr, ownerErr, restartErr, o.outputsApart(etcd.File)); err != nil {
-		return cfg, usage(err)
+		return cfg, exit.Usage(err)
 	}
 	quorumErr := o.readQuorum(&cfg)
 	joinErr := o.readJoin(&cfg)
@@ -210,7 +212,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 	}
 	cfg.CheckSeeding = func(ctx context.Context) error {
 		if valueErr != nil {
-			return usage(valueErr)
+			return exit.Usage(valueErr)
 		}
 		return cmp.Or(sizeErr, checkJoin(ctx), restoreErr)
 	}
@@ -226,7 +228,7 @@ func (o *startOptions) readQuorum(cfg *agent.Config) error {
 	case cfg.Quorum != agent.QuorumAll && cfg.Quorum != agent.QuorumNone:
 		return fmt.Errorf("--bootstrap-quorum %q is not all or none", cfg.Quorum)
 	case cfg.Quorum == agent.QuorumNone && len(cfg.Without) > 0:
-		return usageWithHints("--without has no effect with --bootstrap-quorum=none", "remove one of the two flags")
+		return exit.UsageWithHints("--without has no effect with --bootstrap-quorum=none", "remove one of the two flags")
 	}
 	return nil
 }
@@ -236,6 +238,6 @@ func (o *startOptions) readRestartCheck() (decision.RestartCheck, error) {
 	case decision.CheckAll, decision.CheckLocal, decision.CheckOff:
 		return check, nil
 	default:
-		return "", usage(fmt.Errorf("--restart-check %q is not all, local or off", check))
+		return "", exit.Usage(fmt.Errorf("--restart-check %q is not all, local or off", check))
 	}
 }

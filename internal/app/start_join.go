@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/app/systemd"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
@@ -48,7 +49,7 @@ func (a *app) prepareJoin(cfg *agent.Config) func(context.Context) error {
 		if !known {
 			read, err := a.access(ctx, etcd)
 			if err != nil {
-				return usage(err)
+				return exit.Usage(err)
 			}
 			access = read
 			known = true

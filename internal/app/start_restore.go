@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
@@ -37,29 +38,30 @@ func (a *app) restoreConfig(c *cli.Context, o *startOptions, run fixcmd.Invocati
 	if place == "" {
 		for _, name := range []string{"restore-sha256", "restore-skip-hash-check", "restore-bump-revision", "restore-allow-empty"} {
 			if a.settings.Typed(name) {
-				return usage(fmt.Errorf("--%s is only for a restore, but there is no --restore-snapshot", name))
+				return exit.Usage(fmt.Errorf("--%s is only for a restore, but there is no --restore-snapshot", name))
 			}
 		}
 		return nil
 	}
 	source, err := snapshot.Parse(place)
 	if err != nil {
-		return usage(err)
+		return exit.Usage(err)
 	}
 	a.snapshot = source.Name
 	sum := strings.ToLower(o.restore.sha256)
 	if raw, err := hex.DecodeString(sum); sum != "" && (err != nil || len(raw) != 32) {
-		return usageWithHints("--restore-sha256 is not a SHA-256 sum", "give the 64 hexadecimal digits that sha256sum prints for the snapshot")
+		return exit.UsageWithHints("--restore-sha256 is not a SHA-256 sum",
+			"give the 64 hexadecimal digits that sha256sum prints for the snapshot")
 	}
 	if bump := o.restore.bumpRevision; bump > barrier.MaxBump {
-		return usage(fmt.Errorf("--restore-bump-revision %d: etcd's revisions end at %d", bump, int64(math.MaxInt64)))
+		return exit.Usage(fmt.Errorf("--restore-bump-revision %d: etcd's revisions end at %d", bump, int64(math.MaxInt64)))
 	}
 	if cfg.Quorum == agent.QuorumNone {
-		return usageWithHints("--restore-snapshot is unsafe with --bootstrap-quorum=none",
+		return exit.UsageWithHints("--restore-snapshot is unsafe with --bootstrap-quorum=none",
 			"remove --bootstrap-quorum: with none, old members could get the same cluster ID and join the new cluster")
 	}
 	if source.IsWeb() && o.restore.allowEmpty {
-		return usageWithHints("--restore-allow-empty needs a directory or an s3:// location, because a web server cannot be listed",
+		return exit.UsageWithHints("--restore-allow-empty needs a directory or an s3:// location, because a web server cannot be listed",
 			"remove --restore-allow-empty")
 	}
 	a.connectSource(source, o.restore.location, 0) // The agent applies --timeout.

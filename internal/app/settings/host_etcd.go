@@ -67,7 +67,7 @@ func (r *resolver) useChosenFile(ctx context.Context, path string, inService boo
 		return err
 	}
 	if setting := r.contradiction(file); setting != "" {
-		return usage(setting+" contradicts "+path+", so it is unclear which etcd is meant",
+		return exit.UsageWithHints(setting+" contradicts "+path+", so it is unclear which etcd is meant",
 			"remove that setting, or do without --"+HostConfigFlag+" and "+HostConfigVariable)
 	}
 	if r.in.Command.WritesLocation && !inService {
@@ -111,7 +111,7 @@ func (r *resolver) checkOwnLocation(ctx context.Context, chosen string) error {
 	if same, _ := r.linksToAny(ctx, at, cmp.Or(shared.Variables[LocationVariable], PackagedLocation)); !same {
 		return nil
 	}
-	return usage(location+" is the location of the etcd in "+first.Path,
+	return exit.UsageWithHints(location+" is the location of the etcd in "+first.Path,
 		"give the etcd in "+chosen+" a location of its own",
 		"if both files describe the same etcd, do without --"+HostConfigFlag+" and "+HostConfigVariable)
 }
@@ -235,6 +235,6 @@ func checkConfigFileForm(ctx context.Context, path string) error {
 	case hostconf.EnvFile:
 		kind = "an environment file"
 	}
-	return usage(path+" is "+kind+", and not etcd's configuration file",
+	return exit.UsageWithHints(path+" is "+kind+", and not etcd's configuration file",
 		"in place of --config-file, give --"+HostConfigFlag+" "+shell.Word(path)+" or set "+HostConfigVariable)
 }

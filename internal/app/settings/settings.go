@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/envfile"
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -207,14 +208,7 @@ func (r *resolver) info(msg string, fields ...zap.Field) {
 	r.notes = append(r.notes, func(log *zap.Logger) { log.Info(msg, fields...) })
 }
 
-func (r *Resolved) getenv(name string) string {
-	for _, kv := range r.Environ {
-		if value, ok := strings.CutPrefix(kv, name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
+func (r *Resolved) getenv(name string) string { return envfile.Get(r.Environ, name) }
 
 // flag returns the zero Flag if the command has none of this name.
 func (r *Resolved) flag(name string) Flag {
@@ -246,9 +240,4 @@ func typedFlags(args []string) []string {
 		}
 	}
 	return names
-}
-
-// usage is the error for settings with which the command cannot run.
-func usage(cause string, hints ...string) error {
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
 }

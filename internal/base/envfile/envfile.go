@@ -174,3 +174,13 @@ func (s *scanner) continues() bool {
 	s.next()
 	return true
 }
+
+// Get returns the value of a variable in a list of NAME=VALUE, or "".
+func Get(environ []string, name string) string {
+	for _, kv := range environ {
+		if value, ok := strings.CutPrefix(kv, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}

@@ -99,18 +99,3 @@ func withoutCredentials(environ []string) []string {
 		return slices.Contains(credentials, name) || (strings.HasPrefix(name, "ETCDINIT_") && redact.Setting(name, value))
 	})
 }
-
-// getenv returns the value of a variable, or "".
-func (p Program) getenv(name string) string {
-	for _, kv := range p.Environ {
-		if value, ok := strings.CutPrefix(kv, name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
-
-// usage is the error for a command line that cannot be run.
-func usage(err error) error {
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Err: err}
-}

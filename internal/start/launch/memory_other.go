@@ -2,9 +2,13 @@
 
 package launch
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
 
 // inMemory is not possible here.
 func inMemory([]byte) (string, error) {
-	return "", usage(errors.New("exec with a configuration file needs --config-out FILE on this system"))
+	return "", exit.Usage(errors.New("exec with a configuration file needs --config-out FILE on this system"))
 }

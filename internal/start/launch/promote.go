@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/envfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -23,7 +24,7 @@ func (p Program) promoteBeside(cfg agent.Config, r *agent.Result) {
 	if !r.Learner {
 		return
 	}
-	hasEndpoints := p.getenv("ETCDINIT_ENDPOINTS") != "" || p.getenv("ETCDCTL_ENDPOINTS") != ""
+	hasEndpoints := envfile.Get(p.Environ, "ETCDINIT_ENDPOINTS") != "" || envfile.Get(p.Environ, "ETCDCTL_ENDPOINTS") != ""
 	// A learner that was added by hand knows no voter's client URL, so the operator must promote it.
 	if !r.Joined && (cfg.Discovery.FromInitialCluster() || !hasEndpoints) {
 		p.Log.Info("this learner was not added by etcdinit, and stays one until etcdctl member promote is run")

@@ -76,7 +76,7 @@ func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 	etcd := u.Etcd
 	if err := u.WrongValue; err != nil {
 		if isEmpty(etcd) {
-			return usage(err)
+			return exit.Usage(err)
 		}
 		exit.Describe(err).Warn(u.Program.Log)
 		return nil

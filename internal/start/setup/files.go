@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
 // CheckMemberConfig is for a run that works on this node's member and does not start it. It accepts a
@@ -19,7 +20,8 @@ func CheckMemberConfig(etcd *etcdconf.Config) error {
 
 // Overwrites is the error for an output flag whose path is also the file of another flag.
 func Overwrites(flag, path, other string) error {
-	return usage(fmt.Sprintf("%s %s is the file of %s and would overwrite it", flag, path, other), "choose another file for "+flag)
+	return exit.UsageWithHints(fmt.Sprintf("%s %s is the file of %s and would overwrite it", flag, path, other),
+		"choose another file for "+flag)
 }
 
 // SameFile reports whether two paths name one regular file, or would do so once it exists.

@@ -46,7 +46,7 @@ func SetIfRunning(cfg *agent.Config, action string, replaceAfter time.Duration) 
 // CheckReplaceTime refuses a timeout that ends before a member can be replaced.
 func CheckReplaceTime(cfg *agent.Config) error {
 	if cfg.IfRunning == decision.Replace && cfg.Timeout > 0 && cfg.Timeout <= cfg.ReplaceAfter {
-		return usage(fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", cfg.Timeout, cfg.ReplaceAfter),
+		return exit.UsageWithHints(fmt.Sprintf("--timeout %s ends before --replace-after %s has passed", cfg.Timeout, cfg.ReplaceAfter),
 			"raise --timeout or set it to 0 (no limit); otherwise no member is ever replaced")
 	}
 	return nil
@@ -76,8 +76,4 @@ func CheckLaunch(cfg *agent.Config, command, environ []string) error {
 	warnings, err := cfg.Etcd.CheckVersion(cfg.EtcdVersion, launch)
 	cfg.Etcd.Warnings = append(cfg.Etcd.Warnings, warnings...)
 	return err
-}
-
-func usage(cause string, hints ...string) error {
-	return &exit.Error{Status: exit.Config, Reason: exit.ReasonUsage, Msg: cause, Hints: hints}
 }

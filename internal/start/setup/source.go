@@ -14,6 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery/static"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -58,7 +59,7 @@ func SetSource(peers *peerset.Options, etcd *etcdconf.Config) error {
 func CheckSize(node agent.Node) error {
 	switch o := node.Discovery; {
 	case o.Size == 0 && strings.HasPrefix(o.Source, "srv:"):
-		return usage("--size N is missing: SRV records do not show whether an answer is complete",
+		return exit.UsageWithHints("--size N is missing: SRV records do not show whether an answer is complete",
 			"set --size or ETCDINIT_SIZE to the number of members")
 	case !o.FromInitialCluster() || o.Size == len(o.List):
 		return nil
@@ -72,8 +73,8 @@ func CheckSize(node agent.Node) error {
 // NoSource is the error for a configuration that names no members.
 func NoSource(etcd *etcdconf.Config) error {
 	if etcd.File != "" {
-		return usage("no discovery source: "+etcd.File+" has no discovery-srv and no initial-cluster",
+		return exit.UsageWithHints("no discovery source: "+etcd.File+" has no discovery-srv and no initial-cluster",
 			"add discovery-srv: DOMAIN to that file, or set --discovery URL")
 	}
-	return usage("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
+	return exit.UsageWithHints("no discovery source", "set --discovery-srv DOMAIN, --discovery URL, or etcd's initial-cluster")
 }
