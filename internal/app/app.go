@@ -60,7 +60,6 @@ type app struct {
 	walDir   string
 	snapshot string
 
-	warnedOfObjections bool
 	// misspelt are the misspelt variables that nothing has reported yet.
 	misspelt []settings.UnknownVariable
 }

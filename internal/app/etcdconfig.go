@@ -53,14 +53,11 @@ func (a *app) etcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 	return etcd, nil
 }
 
-// warnOfObjections turns the objections to a configuration into warnings, once in a run.
+// warnOfObjections turns the objections to a configuration into warnings.
 func (a *app) warnOfObjections(etcd *etcdconf.Config) {
-	if !a.warnedOfObjections {
-		for _, objection := range etcd.Objections {
-			objection.Warning().Warn(a.log)
-		}
+	for _, objection := range etcd.Objections {
+		objection.Warning().Warn(a.log)
 	}
-	a.warnedOfObjections = true
 	etcd.Objections = nil
 	etcd.IgnoredDataDir = ""
 }

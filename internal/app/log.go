@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
+	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -144,7 +145,7 @@ func (a *app) openLog(level, format string) error {
 	}
 	display.SetLogger(log)
 	a.progress = display
-	a.log = log
+	a.log = logonce.Wrap(log) // The display repeats its reminders on purpose.
 	a.jsonLog = format == "json"
 	return nil
 }

@@ -18,8 +18,6 @@ type PreferTLS struct {
 	// RequiredBy names the setting that forbids plain text. It is "" if plain text is accepted with a warning.
 	RequiredBy string
 	Log        *zap.Logger
-
-	warned sync.Map // has the endpoints that were reported as plain text
 }
 
 // Complete returns the endpoints in the same order. One without a scheme gets https, unless its server
@@ -45,7 +43,7 @@ func (p *PreferTLS) Complete(ctx context.Context, access etcdclient.Access, endp
 		case plain[i] && p.RequiredBy != "":
 			return nil, p.refusal(endpoint)
 		case plain[i]:
-			p.warnOnce(endpoint)
+			p.warn(endpoint)
 			urls[i] = "http://" + endpoint
 		case !hasScheme(endpoint):
 			urls[i] = "https://" + endpoint
@@ -62,13 +60,11 @@ func (p *PreferTLS) refusal(addr string) error {
 	}
 }
 
-func (p *PreferTLS) warnOnce(addr string) {
-	if _, again := p.warned.LoadOrStore(addr, true); !again {
-		exit.Message{
-			Msg:   addr + " answers in plain text, so the TLS settings are not used for it",
-			Hints: []string{"write http://" + addr + " to accept that, or https://" + addr + " to require TLS"},
-		}.Warn(p.Log)
-	}
+func (p *PreferTLS) warn(addr string) {
+	exit.Message{
+		Msg:   addr + " answers in plain text, so the TLS settings are not used for it",
+		Hints: []string{"write http://" + addr + " to accept that, or https://" + addr + " to require TLS"},
+	}.Warn(p.Log)
 }
 
 // hasScheme also knows the forms unix:PATH and unixs:PATH of etcd's client.

@@ -20,8 +20,6 @@ type Search struct {
 	Target   Target
 	Timeout  time.Duration // the command's --timeout; 0 means no limit
 	Progress *progress.Display
-
-	warnedOfDiscovery bool
 }
 
 // BriefLimit is how long a command with this timeout lets the cluster answer, if it does not wait for it.
@@ -90,7 +88,7 @@ func (s *Search) discover(ctx context.Context) Cluster {
 }
 
 // checkDiscovery decides what a failure of discovery means. On a member, only a wrong setting is an
-// error. Another failure is a warning there, which is logged once.
+// error. Another failure is a warning there.
 func (s *Search) checkDiscovery(ctx context.Context, at Cluster) error {
 	err := at.DiscoveryErr
 	switch {
@@ -101,8 +99,7 @@ func (s *Search) checkDiscovery(ctx context.Context, at Cluster) error {
 	case s.Target.Node == nil:
 		return &exit.Error{Status: exit.Of(err), Err: err, Hints: []string{"to skip discovery, give only --endpoints"}}
 	}
-	if !s.warnedOfDiscovery && !sleep.Over(ctx) {
-		s.warnedOfDiscovery = true
+	if !sleep.Over(ctx) {
 		exit.Message{
 			Msg:     "discovery failed, so only the etcd on this host is asked for the members",
 			Details: []string{exit.Detail("error", exit.Describe(err).Msg)},
