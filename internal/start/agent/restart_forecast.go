@@ -135,14 +135,14 @@ func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.
 	}
 }
 
-// recordMayBeLate reports whether an answer that makes an empty node wait may only lack a new pod's record.
-// A cache then omits the member, or has its previous address.
+// recordMayBeLate reports whether an empty node may be waiting only for this pod's new record. Until that
+// appears, an answer omits the member, or has its previous address.
 func recordMayBeLate(env discovery.Env, self seed.Member, answer peerset.Answer) bool {
 	host := hosturl.FirstHost(self.PeerURLs)
 	if !env.Kubernetes(host) {
 		return false
 	}
-	listed := slices.ContainsFunc(answer.Peers, func(p discovery.Peer) bool { return p.Host == host })
+	listed := slices.ContainsFunc(answer.Peers, func(p discovery.Peer) bool { return p.Host == host || p.Name == self.Name })
 	if answer.Err != nil {
 		return !listed
 	}

@@ -98,7 +98,7 @@ const (
 	Restore   Action = "restore"   // it starts a new cluster with the snapshot's data
 	Bootstrap Action = "bootstrap" // it starts a new cluster without data
 	Unchecked Action = "unchecked" // it starts empty under its computed ID, and asks no other member
-	Unknown   Action = "unknown"   // discovery has not answered, or a client URL may not work
+	Unknown   Action = "unknown"   // discovery has not answered, a pod's record is late, or a client URL may not work
 )
 
 // For returns the forecast for a node.
