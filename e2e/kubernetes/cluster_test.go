@@ -165,7 +165,7 @@ func loseVolume(t *testing.T, ns string, names ...string) {
 // deletePods waits until the pods are gone or replaced. kubectl's own wait can miss that, and then never ends.
 func deletePods(t *testing.T, ns string, names ...string) {
 	t.Helper()
-	must(t, `kubectl -n %[1]s delete pod %[2]s --wait=false
+	must(t, `kubectl -n %[1]s delete pod %[2]s --wait=false --ignore-not-found
 while kubectl -n %[1]s get pod %[2]s --ignore-not-found -o yaml | grep deletionTimestamp; do sleep 0.5; done`, ns, strings.Join(names, " "))
 }
 
@@ -196,10 +196,15 @@ type pod struct {
 		PodIPs                []struct{ IP string }
 		Phase                 string
 		QOSClass              string
-		Conditions            []struct{ Type, Status string }
+		Conditions            []condition
 		InitContainerStatuses []containerStatus
 		ContainerStatuses     []containerStatus
 	}
+}
+
+type condition struct {
+	Type, Status       string
+	LastTransitionTime time.Time
 }
 
 type containerStatus struct {

@@ -51,6 +51,7 @@ func (r runningCluster) apply(t *testing.T, size int, blocks ...string) {
 // change applies the blocks, and waits until all pods have them and all members vote.
 func (r runningCluster) change(t *testing.T, size int, blocks ...string) {
 	t.Helper()
+	awaitMinReady(t, r.ns)
 	r.apply(t, size, blocks...)
 	must(t, "kubectl -n %s rollout status statefulset/etcd --timeout=7m", r.ns)
 	for name, p := range allReady(t, r.ns, size, 2*time.Minute) {
@@ -116,6 +117,7 @@ func TestOwnLife(t *testing.T) {
 		etcdctl(t, ns, "etcd-0", fmt.Sprintf("user add 'root:%s'", rootPassword))
 		etcdctl(t, ns, "etcd-0", "auth enable")
 		needsUser(t, ns, "etcd-0")
+		awaitMinReady(t, ns)
 		deletePods(t, ns, "etcd-0")
 		r.change(t, 3, lines...)
 		eventually(t, time.Minute, "the sidecar knows that its member votes", func() error {
@@ -126,6 +128,7 @@ func TestOwnLife(t *testing.T) {
 		r.change(t, 3, lines...)
 
 		t.Log("step: a volume is lost")
+		awaitMinReady(t, ns)
 		loseVolume(t, ns, "etcd-0")
 		r.voters(t, 3, "etcd-0", first)
 		r.change(t, 3, lines...)
@@ -166,7 +169,6 @@ func TestOwnPreStopHook(t *testing.T) {
 `))
 	r := startRunning(t, "own-hook", hook)
 	before := r.voters(t, 3, "", memberList{})
-	pause(t, 6*time.Second) // etcd changes no members of a cluster that is younger.
 	r.during(t, "the last run of the hook", func() {
 		r.useFullNames(t)
 		r.change(t, 3, r.manual.service, r.manual.boot, r.manual.heal, ownQuickReplace)

@@ -92,8 +92,9 @@ func TestOwnStatefulSet(t *testing.T) {
 
 			loseVolume(t, form.ns, "etcd-2")
 			refused(t, form.ns, "etcd-2", 42, 2*time.Minute)
+			awaitMinReady(t, form.ns)
 			applyOwn(t, form.ns, manual.service, form.boot, form.heal, ownQuickReplace)
-			deletePods(t, form.ns, "etcd-2") // A rollout does not replace a pod that is not ready.
+			deletePods(t, form.ns, "etcd-2") // Before Kubernetes 1.37, a rollout does not replace a pod that is not ready.
 			after := c.voters(t, 3, "etcd-2", before)
 			if after.Header.ClusterID != before.Header.ClusterID {
 				t.Errorf("cluster %x, want %x", after.Header.ClusterID, before.Header.ClusterID)
@@ -119,6 +120,19 @@ func TestOwnStatefulSet(t *testing.T) {
 
 // ownQuickReplace shortens the five minutes before a replacement.
 var ownQuickReplace = podPatch("initContainers", container("etcdinit", "env: [{name: ETCDINIT_REPLACE_AFTER, value: 5s}]\n"))
+
+// awaitMinReady waits until the ready pods have been so for 30 s, as the page asks before each change.
+func awaitMinReady(t *testing.T, ns string) {
+	t.Helper()
+	const minReady = 31 * time.Second // The times in a pod's status are whole seconds.
+	for _, p := range pods(t, ns) {
+		for _, c := range p.Status.Conditions {
+			if c.Type == "Ready" && p.ready() {
+				pause(t, time.Until(c.LastTransitionTime.Add(minReady)))
+			}
+		}
+	}
+}
 
 // inherit makes a client expect the writes of another one.
 func (c *client) inherit(other *client) *client {
