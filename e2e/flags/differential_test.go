@@ -59,7 +59,8 @@ func TestFileMeansWhatFlagsMeant(t *testing.T) {
 func checkTable(t *testing.T, kinds table, r *release) {
 	t.Helper()
 	// etcd ignores the obsolete flags, and those of Go's tests.
-	noSettings := append(etcdconf.ObsoleteFlags(), "config", "force", "snapshot", "config-file", "version", "test.coverprofile", "test.outputdir")
+	noSettings := append(etcdconf.ObsoleteFlags(),
+		"config", "force", "snapshot", "config-file", "version", "test.coverprofile", "test.outputdir")
 	for _, flag := range r.flags {
 		if kinds[flag] == "" && !slices.Contains(noSettings, flag) {
 			t.Errorf("etcd %s has --%s, which is not in keys.txt", r.version, flag)
@@ -167,7 +168,8 @@ func (c *comparison) wantSame(stock effective, r result) {
 // wantObjection checks what init does with a use on which etcd exits.
 func (c *comparison) wantObjection(kind string, onEmptyDisk result, stockLog string) {
 	if onEmptyDisk.status != 20 || !c.namesFlag(onEmptyDisk) {
-		c.t.Fatalf("etcd exits with %q %q, but on an empty disk init ends with %v\netcd: %s", c.use.args, c.use.environ, onEmptyDisk, tail(stockLog))
+		c.t.Fatalf("etcd exits with %q %q, but on an empty disk init ends with %v\netcd: %s",
+			c.use.args, c.use.environ, onEmptyDisk, tail(stockLog))
 	}
 	if r := c.node.runInit(c.t, c.etcd.version, c.base, nil); r.status != 0 {
 		c.t.Fatalf("without the flag, init ends with %v", r)

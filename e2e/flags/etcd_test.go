@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -61,7 +62,7 @@ func (r *release) listFlags(t *testing.T, candidates []string) {
 		r.flags = strings.Fields(output(t, r.parser, "flags"))
 		return
 	}
-	for _, match := range regexp.MustCompile(`(?m)^  --([a-z0-9-]+)`).FindAllStringSubmatch(output(t, r.program, "--help"), -1) {
+	for _, match := range regexp.MustCompile(`(?m)^ {2}--([a-z0-9-]+)`).FindAllStringSubmatch(output(t, r.program, "--help"), -1) {
 		r.flags = append(r.flags, match[1])
 	}
 	for _, name := range candidates {
@@ -160,8 +161,8 @@ func get(ctx context.Context, transport *http.Transport, url string) error {
 
 // loggedSettings collects the fields of those lines in which a starting etcd reports its settings.
 func loggedSettings(log string) effective {
-	config := effective{"logs with capnslog": fmt.Sprint(strings.Contains(log, " I | etcdmain"))}
-	reports := regexp.MustCompile(`^(starting an etcd server|starting with \w+ TLS|pprof is enabled|enabled backend quota.*|disabled backend quota)$`)
+	config := effective{"logs with capnslog": strconv.FormatBool(strings.Contains(log, " I | etcdmain"))}
+	reports := regexp.MustCompile(`^(starting an etcd server|starting with \w+ TLS|pprof is enabled|(en|dis)abled backend quota.*)$`)
 	for line := range strings.Lines(log) {
 		var fields map[string]any
 		if json.Unmarshal([]byte(line), &fields) != nil || !reports.MatchString(fmt.Sprint(fields["msg"])) {

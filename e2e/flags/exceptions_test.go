@@ -29,6 +29,8 @@ func isException(name string) bool {
 		// Half of a key pair is status 20 on an empty disk. The file has the same half, and etcd may exit only
 		// when it serves.
 		`/(cert|key|(peer-)?client-cert|(peer-)?client-key)-file/empt`,
+		// The same holds if the half is in a variable that this release ignores.
+		`^3\.4/(peer-)?client-(cert|key)-file/variable$`,
 		// 3.4 exits on a repeated URL and on an empty level. The file gets what later releases make of them.
 		`^3\.4/(.*-urls/listed_twice|log-level/empt)`,
 		// 3.4 accepts only one value here. The file has the same values, so etcd exits with it too.
