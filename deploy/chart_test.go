@@ -380,9 +380,9 @@ func TestChartLivenessThreshold(t *testing.T) {
 
 func TestChartNamesAndLabelsAreValid(t *testing.T) {
 	t.Parallel()
-	tag := "v3.6.16@sha256:" + strings.Repeat("a", 64)
+	tag := "v3.6.18@sha256:" + strings.Repeat("a", 64)
 	all := mustTemplate(t, "my.app", "helm", "--set", "image.tag="+tag)
-	expect(t, all["Service etcd/my-app-etcd"], map[string]string{"metadata/labels/app.kubernetes.io~version": "v3.6.16"})
+	expect(t, all["Service etcd/my-app-etcd"], map[string]string{"metadata/labels/app.kubernetes.io~version": "v3.6.18"})
 	expect(t, podSpec(all["StatefulSet etcd/my-app-etcd"]), map[string]string{"containers/etcd/image": "gcr.io/etcd-development/etcd:" + tag})
 }
 
@@ -456,13 +456,13 @@ events: {nameOverride: events, image: {registry: own.example.org}, imagePullSecr
 `, "main", "events"))
 	expect(t, all["StatefulSet etcd/main"], map[string]string{
 		"spec/selector/matchLabels/app.kubernetes.io~name":     "main",
-		"spec/template/spec/containers/etcd/image":             "mirror.example.org/etcd-development/etcd:v3.6.16",
+		"spec/template/spec/containers/etcd/image":             "mirror.example.org/etcd-development/etcd:v3.6.18",
 		"spec/template/spec/imagePullSecrets":                  "[{name: a}, {name: b}]",
 		"spec/volumeClaimTemplates/data/spec/storageClassName": "fast",
 	})
 	expect(t, all["StatefulSet etcd/app-events"], map[string]string{
 		"spec/selector/matchLabels/app.kubernetes.io~name":     "events",
-		"spec/template/spec/containers/etcd/image":             "own.example.org/etcd-development/etcd:v3.6.16",
+		"spec/template/spec/containers/etcd/image":             "own.example.org/etcd-development/etcd:v3.6.18",
 		"spec/template/spec/imagePullSecrets":                  "[{name: b}, {name: a}]",
 		"spec/volumeClaimTemplates/data/spec/storageClassName": "slow",
 	})

@@ -420,7 +420,7 @@ func TestChartTakesOverBitnami(t *testing.T) {
 		expect(t, after["Service etcd/etcd-headless"], map[string]string{"spec/clusterIP": "None", "spec/ports/etcd-server/targetPort": "2380"})
 		expect(t, after["Service etcd/etcd"], map[string]string{"spec/clusterIP": "null", "spec/ports/client/targetPort": "2379"})
 		// After the takeover, these may change.
-		mustUpgrade(t, after, "helm", "--set", takeover+",members=5,image.tag=v3.6.16")
+		mustUpgrade(t, after, "helm", "--set", takeover+",members=5,image.tag=v3.6.18")
 	}
 }
 
@@ -431,7 +431,7 @@ func TestChartRefusesUnsafeTakeover(t *testing.T) {
 		"config.quota-backend-bytes=2147483648":    "Set config.quota-backend-bytes=4294967296",
 		"config.heartbeat-interval=null":           "has heartbeat-interval 150",
 		"members=5":                                "Set members=3",
-		"image.tag=v3.6.16":                        "a release of 3.5",
+		"image.tag=v3.6.18":                        "a release of 3.5",
 		"image.tag=v3.5.18":                        "3.5.19 or later",
 		"auth.enabled=false":                       "Set auth.enabled=true",
 		"etcdinit.ifRunning=refuse":                "Set etcdinit.ifRunning=replace",

@@ -1,6 +1,6 @@
 # Both programs in one image: stock etcd, and etcdinit, which starts it.
 ARG ETCDINIT=etcdinit
-ARG ETCD=gcr.io/etcd-development/etcd:v3.6.16
+ARG ETCD=gcr.io/etcd-development/etcd:v3.6.18
 FROM ${ETCDINIT} AS etcdinit
 FROM ${ETCD}
 COPY --from=etcdinit /etcdinit /usr/local/bin/etcdinit

@@ -35,7 +35,7 @@ image:
   # A mirror: replaces the registry in repository.
   registry: ""
   repository: gcr.io/etcd-development/etcd
-  tag: v3.6.16
+  tag: v3.6.18
   # sha256:…: pins the image; the tag is then only a label.
   digest: ""
   pullPolicy: IfNotPresent

@@ -93,7 +93,7 @@
 {{- if and (regexMatch "^(docker[.]io/)?bitnami(legacy)?/etcd[:@]" $name) (eq $image.command "/usr/local/bin/etcd") -}}
 {{- fail "image.repository: Bitnami's image has no /usr/local/bin/etcd. Remove the value to use etcd's own image" -}}
 {{- else if regexMatch "^gcr[.]io/etcd-development/etcd:(3[.]|.*-debian-)[^@]*$" $name -}}
-{{- fail (printf "image.tag: etcd's own image has no tag %s. Its tags look like v%s" $image.tag (include "etcd.version" . | default "3.6.16")) -}}
+{{- fail (printf "image.tag: etcd's own image has no tag %s. Its tags look like v%s" $image.tag (include "etcd.version" . | default "3.6.18")) -}}
 {{- else if hasPrefix "docker.io/etcd-development/etcd" $name -}}
 {{- fail "image.registry or global.imageRegistry: etcd's own image is not at docker.io. Remove the value" -}}
 {{- end -}}

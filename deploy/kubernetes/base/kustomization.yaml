@@ -23,11 +23,11 @@ configMapGenerator:
   - domain=etcd.etcd.svc.cluster.local
   # The version of etcd's image, without the v: if you change the tag below, change this, too. A
   # member does not join a cluster, or restore a snapshot, whose data its etcd cannot read.
-  - etcd-version=3.6.16
+  - etcd-version=3.6.18
 images:
 - name: ghcr.io/etcdinit/etcdinit
   newTag: v1.4.0
 - name: gcr.io/etcd-development/etcd
-  newTag: v3.6.16
+  newTag: v3.6.18
 transformers:
 - ../parameters

@@ -15,4 +15,4 @@ images:
 - name: ghcr.io/etcdinit/etcdinit
   newTag: v1.4.0
 - name: gcr.io/etcd-development/etcd
-  newTag: v3.6.16
+  newTag: v3.6.18
