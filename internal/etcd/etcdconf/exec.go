@@ -235,7 +235,7 @@ func (c *Config) passFlags(h Handoff, argv, env []string) []string {
 	}
 	for _, flag := range sortedKeys(c.settings) {
 		_, done := settled[flag]
-		if s := c.settings[flag]; !done && s.origin == originFlag {
+		if s := c.settings[flag]; !done && s.origin == originFlag && s.value != "" {
 			env = append(without(env, variable(flag)), variable(flag)+"="+s.value)
 		}
 	}

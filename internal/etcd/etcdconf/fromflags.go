@@ -84,7 +84,7 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 		}
 		if !r.before(5, 14) {
 			return nil, withHint(invalidf("--config-out would lose %s", s.place), flagsOnly,
-				fmt.Sprintf("etcd %s does not read %s as other releases do", r.version, k.yamlPath()))
+				fmt.Sprintf("the key %s works only from etcd 3.5.15 on", k.yamlPath()))
 		}
 		return []key{field}, nil
 	case k.path != "-":
@@ -96,7 +96,7 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 	}
 	refusal := invalidf("%s: etcd's configuration file has no key for it", s.place)
 	if field.path != "" && r.minor == 0 {
-		refusal = invalidf("%s: --config-out can pass it on only to a known release of etcd", s.place)
+		refusal = invalidf("%s: --config-out can pass this setting only to a known release of etcd", s.place)
 		refusal.Hints = []string{"set --etcd-version"}
 	}
 	return nil, withHint(refusal, flagsOnly)

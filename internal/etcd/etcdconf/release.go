@@ -109,8 +109,11 @@ func (v *versionCheck) checkFlags() {
 				severity = Misleading
 				lacked.Note = "etcd would ignore the setting in the file of --config-out."
 			}
-			v.Objections.Add(severity, withHint(lacked, "remove it from etcd's arguments",
-				fmt.Sprintf("the flag exists in etcd 3.%d to 3.%d", k.flagSince, k.flagUntil)))
+			exists := fmt.Sprintf("the flag exists in etcd 3.%d to 3.%d", k.flagSince, k.flagUntil)
+			if isTLSVersion(name) {
+				exists = "the flag exists since etcd 3.5.8"
+			}
+			v.Objections.Add(severity, withHint(lacked, "remove it from etcd's arguments", exists))
 		}
 	}
 }
@@ -201,15 +204,15 @@ func isFlagWithoutKey(flag string) bool {
 func (v *versionCheck) warnOfUnknownRelease() {
 	for _, flag := range sortedKeys(v.settings) {
 		s := v.settings[flag]
+		mayBeOld := v.minor == 0 || (v.minor == 5 && !v.patchKnown)
 		since := ""
 		switch {
 		case s.value == "":
-		case isAllowedName(flag) && (v.minor == 0 || (v.minor == 5 && !v.patchKnown)):
+		case isAllowedName(flag) && mayBeOld:
 			since = "3.5.15"
-		case v.minor != 0:
-		case flag == skipSAN && v.enabled(flag):
+		case flag == skipSAN && v.enabled(flag) && v.minor == 0:
 			since = "3.6.0"
-		case s.origin == originFlag && (flag == "tls-min-version" || flag == "tls-max-version"):
+		case s.origin == originFlag && isTLSVersion(flag) && mayBeOld:
 			since = "3.5.8"
 		}
 		if since != "" {

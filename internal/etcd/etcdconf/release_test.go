@@ -3,6 +3,7 @@ package etcdconf
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -45,6 +46,31 @@ func TestCheckVersion(t *testing.T) {
 			(len(warnings) > 0) != (tt.warning != "") || !strings.Contains(fmt.Sprint(warnings), tt.warning) {
 			t.Errorf("%+v: got %q, %v", tt, warnings, err)
 		}
+	}
+}
+
+// TestTLSVersionFlagsNeedAPatchRelease: etcd 3.5.7 would ignore the key, and allow TLS 1.2.
+func TestTLSVersionFlagsNeedAPatchRelease(t *testing.T) {
+	for version, want := range map[string]string{"3.5.7": "has no flag --tls-min-version", "3.5": "before etcd 3.5.8", "3.5.8": "[] <nil>"} {
+		c, _, err := load(t, "", []Flag{{"tls-min-version", "TLS1.3"}}, "ETCD_DATA_DIR=/d")
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings, err := c.CheckVersion(version, Launch{ConfigOut: true})
+		if got := fmt.Sprintln(warnings, cmp.Or(err, c.Objections.Refusal(Misleading))); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", version, got, want)
+		}
+	}
+}
+
+func TestEmptyFlagOfExecKeepsTheVariable(t *testing.T) {
+	const variable = "ETCD_PEER_CERT_ALLOWED_CN=peer"
+	c, _, err := load(t, "", []Flag{{"peer-cert-allowed-cn", ""}}, "ETCD_DATA_DIR=/d", variable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if environ := c.passFlags(Handoff{}, []string{"etcd"}, []string{variable}); !slices.Contains(environ, variable) {
+		t.Errorf("etcd gets %q", environ)
 	}
 }
 

@@ -57,8 +57,14 @@ func (r release) before(minor, patch int) bool {
 
 func (r release) inTable() bool { return oldestMinor <= r.minor && r.minor <= NewestMinor }
 
+// isTLSVersion reports whether a flag limits the versions of TLS. etcd has these flags since 3.5.8.
+func isTLSVersion(flag string) bool { return flag == "tls-min-version" || flag == "tls-max-version" }
+
 // has reports whether the table lists a flag for the release's minor.
 func (r release) has(k key) bool {
+	if isTLSVersion(k.flag) && r.before(5, 8) {
+		return false
+	}
 	return r.inTable() && k.flagSince <= r.minor && r.minor <= k.flagUntil
 }
 
@@ -74,5 +80,5 @@ func (r release) mayHaveBackport(k key) bool {
 	if !r.patchKnown {
 		return r.minor == 4
 	}
-	return r.patch > map[int]int{4: 23, 5: 37, 6: 16, 7: 5}[r.minor]
+	return r.patch > map[int]int{4: 23, 5: 37, 6: 18, 7: 5}[r.minor]
 }
