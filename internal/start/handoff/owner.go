@@ -18,7 +18,7 @@ func (b *Builder) writeConfig(data []byte) error {
 	case os.Geteuid() != 0: // No other user can give a file away.
 	case b.Owner != nil:
 		return atomicfile.WriteOwned(b.ConfigOut, data, mode, (*atomicfile.Owner)(b.Owner))
-	case mode&0o004 == 0:
+	case mode&0o004 == 0 && !b.Exec(): // With exec, etcd runs as root too.
 		// In a container, root may be unable to give a file away. etcd then runs as root, too.
 		if atomicfile.WriteOwned(b.ConfigOut, data, mode, b.readerOf(mode)) == nil {
 			return nil

@@ -35,6 +35,8 @@ func (p Program) Version(ctx context.Context) string {
 		}
 		if cmd.Process != nil { // The program was started.
 			warning.Hints = []string{"if it is a wrapper, let it pass --version to etcd"}
+		} else {
+			warning.Msg = "cannot run " + p.Path + " to ask for its version"
 		}
 		if err != nil {
 			warning.Details = []string{exit.Detail("error", err.Error())}
