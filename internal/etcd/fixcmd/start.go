@@ -94,7 +94,10 @@ func (c Commands) WithVersion() Commands {
 func (s Start) withVersion() Start {
 	if len(s.Run) > 0 && s.of.Unit == "" {
 		s.statesVersion = true
-		s.Run = s.of.withoutVersion().Rerun(s.settings...)
+		s.Run = slices.Clone(s.Run)
+		if rerun := s.of.withoutVersion().Rerun(s.settings...); len(rerun) > 0 {
+			s.Run = rerun
+		}
 		s.Run[0] = `ETCDINIT_ETCD_VERSION="$(etcd --version | sed -n 's/^etcd Version: //p')" ` + s.Run[0]
 	}
 	return s

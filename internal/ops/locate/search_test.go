@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -77,7 +78,7 @@ func TestFailedDiscovery(t *testing.T) {
 		{"a wrong setting", member, Cluster{DiscoveryErr: wrong, Endpoints: []string{"a:1"}}, exit.Config, 0},
 	} {
 		var logged strings.Builder
-		s := &Search{Target: Target{Node: tt.node, Log: logTo(&logged)}}
+		s := &Search{Target: Target{Node: tt.node, Log: logonce.Wrap(logTo(&logged))}}
 		for range 2 {
 			if got := exit.Of(s.checkDiscovery(t.Context(), tt.at)); got != tt.want {
 				t.Errorf("%s: status %d, want %d", tt.name, got, tt.want)

@@ -431,7 +431,7 @@ func TestQuota(t *testing.T) {
 		{"-1", 3 << 40, true, 0, 0},
 	} {
 		a, f := lostVoter(t)
-		etcd, err := etcdconf.Load("", []etcdconf.Flag{{Name: "data-dir", Value: "/data"}, {Name: "quota-backend-bytes", Value: tt.quota}}, nil)
+		etcd, err := etcdconf.Load("", nil, []string{"ETCD_DATA_DIR=/data", "ETCD_QUOTA_BACKEND_BYTES=" + tt.quota})
 		if err != nil {
 			t.Fatal(err)
 		}
