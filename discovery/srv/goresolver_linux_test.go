@@ -81,8 +81,10 @@ func compareOnHost(t *testing.T, seed uint64) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 0))
 	const pod = "search dev.svc.k8s.test svc.k8s.test k8s.test"
-	searches := []string{pod, "search .", pod + " a.test", "search a.test b.test", pod + " b.test a.test", "domain a.test", "", pod,
-		"search . b.test", "search a.test\ndomain b.test", "search B.test. a.test"}
+	searches := []string{
+		pod, "search .", pod + " a.test", "search a.test b.test", pod + " b.test a.test", "domain a.test", "", pod,
+		"search . b.test", "search a.test\ndomain b.test", "search B.test. a.test",
+	}
 	conf := searches[seed%uint64(len(searches))] + "\n" + oneOf(r, "", "options ndots:2\n", "options ndots:5\n", "options ndots:5\n")
 	hostname := oneOf(r, "node", "node.own.test", "node.own.test")
 	file := filepath.Join(t.TempDir(), "resolv.conf")

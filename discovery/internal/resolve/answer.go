@@ -181,8 +181,8 @@ rounds:
 		p.slow.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].timedOut }))
 	}
 	err := unanswered(p.pod, name, qtype, asked, failures)
-	refused := !slices.ContainsFunc(p.servers, func(s netip.AddrPort) bool { return failures[s] == nil || failures[s].rcode != dns.RcodeRefused })
-	if refused && len(p.Client.servers) > 0 {
+	mayServe := func(s netip.AddrPort) bool { return failures[s] == nil || failures[s].rcode != dns.RcodeRefused }
+	if len(p.Client.servers) > 0 && !slices.ContainsFunc(p.servers, mayServe) {
 		err = notServedError{err}
 	}
 	return nil, netip.AddrPort{}, err

@@ -36,7 +36,7 @@ func documentedRules(t *testing.T, heading string) (rules []decision.Rule) {
 	section, _, _ = strings.Cut(section, "\n# ")
 	for _, row := range regexp.MustCompile(`(?m)^\t(Rule\w+) +(".*")`).FindAllStringSubmatch(section, -1) {
 		value := regexp.MustCompile(`\t` + row[1] + ` +Rule = (".*")`).FindStringSubmatch(declarations)
-		if value == nil || value[1] != row[2] {
+		if len(value) < 2 || value[1] != row[2] {
 			t.Fatalf("doc.go names %s %s, which package decision does not declare", row[1], row[2])
 		}
 		rule, err := strconv.Unquote(value[1])

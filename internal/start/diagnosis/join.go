@@ -79,7 +79,9 @@ func quotaTooSmall(f *Facts, _ decision.Outcome) exit.Message {
 }
 
 func learnerRunsElsewhere(f *Facts, _ decision.Outcome) exit.Message {
-	return exit.Message{Msg: f.shortName() + " already runs as a learner on another host", Details: f.entryDetails(), Hints: []string{stopOther}}
+	return exit.Message{
+		Msg: f.shortName() + " already runs as a learner on another host", Details: f.entryDetails(), Hints: []string{stopOther},
+	}
 }
 
 // noBootstrap explains why a node that is not set to join does not bootstrap either. It is empty if the
