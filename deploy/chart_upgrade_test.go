@@ -26,11 +26,22 @@ func imageTag(t *testing.T) string {
 	return fmt.Sprint(at(parse(t, string(values)), "etcdinit/image/tag"))
 }
 
-// sameImage is the flag that gives an earlier chart today's image of etcdinit. A new image restarts the
+// sameImage is the flag that gives an earlier chart today's images. A new image restarts the
 // members, and would hide that nothing else in an upgrade does.
 func sameImage(t *testing.T) string {
 	t.Helper()
-	return "--set=etcdinit.image.tag=" + imageTag(t)
+	return sameImageOf(t, "")
+}
+
+// sameImageOf is sameImage for the values below a prefix, such as those of a subchart.
+func sameImageOf(t *testing.T, prefix string) string {
+	t.Helper()
+	values, err := os.ReadFile("helm/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	etcd := get(get(parse(t, string(values)), "image"), "tag")
+	return fmt.Sprintf("--set=%[1]setcdinit.image.tag=%s,%[1]simage.tag=%[3]v", prefix, imageTag(t), etcd)
 }
 
 // defaultStrategy is what the API server gives a StatefulSet without an updateStrategy.
@@ -243,7 +254,7 @@ func TestChartWithReusedValues(t *testing.T) {
 func TestChartKeepsReleasedSubchart(t *testing.T) {
 	t.Parallel()
 	const values = "{global: {storageClass: fast}, main: {fullnameOverride: main}}"
-	image := "--set=main.etcdinit.image.tag=" + imageTag(t)
+	image := sameImageOf(t, "main.")
 	before := mustTemplate(t, "etcd", parent(t, released, values, "main"), image)
 	unchanged(t, before, mustUpgrade(t, before, parent(t, "helm", values, "main")))
 
