@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -150,6 +151,20 @@ func atStep(step int, f func()) func() {
 	return next
 }
 
+// parsing lets one command at a time parse its flags, because urfave/cli writes to its global help flag.
+var parsing sync.Mutex
+
+// commandLog collects a command's log. The first line shows that the flags are parsed.
+type commandLog struct {
+	text   bytes.Buffer
+	parsed func()
+}
+
+func (l *commandLog) Write(line []byte) (int, error) {
+	l.parsed()
+	return l.text.Write(line)
+}
+
 func (s scenario) command(t *testing.T, timeout time.Duration) outcome {
 	t.Helper()
 	h := s.newHost(t)
@@ -157,11 +172,13 @@ func (s scenario) command(t *testing.T, timeout time.Duration) outcome {
 	args := []string{
 		"etcdinit", "init", "--config-file", h.configFile, "--config-out", h.configOut, "--report", report,
 		"--discovery", h.source, "--size", strconv.Itoa(h.Size), "--self-ip", h.IP, "--etcd-version", "3.6.16",
-		"--if-running", s.ifRunning, "--replace-after", "20s", "--timeout", timeout.String(),
+		"--if-running", s.ifRunning, "--replace-after", "20s", "--timeout", timeout.String(), "--log-level=debug",
 	}
-	var log bytes.Buffer
+	parsing.Lock()
+	log := commandLog{parsed: sync.OnceFunc(parsing.Unlock)}
+	defer log.parsed()
 	status := app.Run(t.Context(), args, app.IO{Out: io.Discard, Err: zapcore.Lock(zapcore.AddSync(&log))})
-	t.Logf("%s: %s", args, &log)
+	t.Logf("%s: %s", args, &log.text)
 	text, err := os.ReadFile(report)
 	must(t, err)
 	var got result
