@@ -1,9 +1,11 @@
 package srv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/miekg/dns"
@@ -14,6 +16,9 @@ import (
 
 // notFound is the error for a search that has chosen no name.
 func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Error {
+	if s.schemeErr != nil {
+		return s.schemeErr
+	}
 	if e := s.otherScheme(ctx, pass); e != nil {
 		return e
 	}
@@ -76,6 +81,7 @@ func (s *search) details(except ...*candidate) (details []string) {
 
 // otherScheme returns the error for records that exist only for the other scheme, or nil.
 func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery.Error {
+	s.schemeChecked = true
 	if s.written.other == "" {
 		return nil
 	}
@@ -97,10 +103,11 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 	return c.wrongScheme(own, c.answer)
 }
 
-// swapped returns the same name with the label of the other scheme. A name that has failed is not asked again.
+// swapped returns the same name with the label of the other scheme. A name that has failed or is slow
+// is not asked again.
 func (c *candidate) swapped() *candidate {
-	if c.err != nil {
-		return c
+	if c.err != nil || c.state == slow {
+		return &candidate{provider: c.provider, ofPod: c.ofPod, state: ended, reply: reply{err: cmp.Or(c.err, os.ErrDeadlineExceeded)}}
 	}
 	p := *c.provider
 	p.service = c.other

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
@@ -57,6 +58,9 @@ type search struct {
 	writtenFirst bool
 	member       bool
 	pod          bool
+
+	schemeChecked bool
+	schemeErr     *discovery.Error // the result of that check
 }
 
 func isServiceDomain(domain string) bool { return strings.HasPrefix(domain, "svc.") }
@@ -111,6 +115,11 @@ func (s *search) choose(ctx context.Context, pass *resolve.Pass) *candidate {
 		switch {
 		case c == nil && !slices.ContainsFunc(s.all(), func(c *candidate) bool { return c.state == open || c.state == slow }):
 			return nil
+		case c == nil && s.pod && !s.schemeChecked: // Only slow names are left, and they may take all the time.
+			s.schemeErr = s.otherScheme(ctx, pass)
+			if s.schemeErr != nil {
+				return nil
+			}
 		case c != nil && c.state == ended:
 			return c
 		case c != nil && c.state == unasked:

@@ -141,6 +141,10 @@ func TestSearchList(t *testing.T) {
 		"pod, its namespace fails": {
 			source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31), faults: failing("etcd.ns.svc.k8s"), err: "SERVFAIL",
 		},
+		"pod, other scheme, the upstream hangs": {
+			source: "etcd", conf: podConf, zone: strings.ReplaceAll(namespace, "-server", "-server-ssl"), faults: dropping("etcd"),
+			err: "the SRV records are for 'https'",
+		},
 		"pod, other scheme": {
 			source: "etcd", conf: podConf, zone: strings.ReplaceAll(namespace, "-server", "-server-ssl"), err: "the SRV records are for 'https'",
 		},

@@ -193,9 +193,13 @@ func (c podCase) outcome(t *testing.T, name string) string {
 	podPeers[c.peers](t, n)
 	d := &podDNS{label: "etcd-server", elsewhere: c.elsewhere}
 	podRecords[c.records](n, d)
+	timeout := 2500 * time.Millisecond
+	if c.elsewhere == "no answer" { // Each lookup of a short name then takes up to 2 s longer.
+		timeout = 6 * time.Second
+	}
 	before := tree(t, n.data)
 	configOut := filepath.Join(filepath.Dir(n.data), "etcd.yaml")
-	res, err := n.start(t, d.source(t, n, name), limit(2500*time.Millisecond), ifRunning(c.ifRunning), func(c *Config) {
+	res, err := n.start(t, d.source(t, n, name), limit(timeout), ifRunning(c.ifRunning), func(c *Config) {
 		c.Handoff.ConfigOut = configOut
 		c.ReplaceAfter = time.Hour
 		c.Log = zap.NewNop()
