@@ -22,12 +22,13 @@ func helm(t *testing.T, ns, command string) string {
 	return must(t, "helm --namespace %s %s", ns, command)
 }
 
-// earlierChart returns the arguments that install an earlier chart with today's image of etcdinit. The
-// node has no other, and --reuse-values would keep the earlier chart's tag.
+// earlierChart returns the arguments that install an earlier chart with today's images. The node has
+// no others, and --reuse-values would keep the earlier chart's tags.
 func earlierChart(t *testing.T, version string) string {
 	t.Helper()
 	tag := must(t, `sed -n 's/^version: /v/p' deploy/helm/Chart.yaml`)
-	return "deploy/testdata/chart-" + version + " --set etcdinit.image.tag=" + tag
+	etcd := must(t, `sed -n 's/^appVersion: /v/p' deploy/helm/Chart.yaml`)
+	return "deploy/testdata/chart-" + version + " --set etcdinit.image.tag=" + tag + ",image.tag=" + etcd
 }
 
 // withAuth creates the Secret with root's password and returns the values that use it.
