@@ -123,8 +123,15 @@ control_plane() {
 	done
 }
 
+# pod_processes N: the files /proc/PID/comm of etcd and etcdinit, without the services that a timer has started.
+pod_processes() {
+	on "$1" sh -c 'for comm in $(grep -lxE "etcd|etcdinit" /proc/[0-9]*/comm); do
+		grep -q "/etcdinit-.*\.service" "${comm%/comm}/cgroup" || echo "$comm"
+	done | grep .'
+}
+
 # no_etcd N: the kubelet has stopped the pod.
-no_etcd() { ! on "$1" sh -c 'grep -lxE "etcd|etcdinit" /proc/[0-9]*/comm'; }
+no_etcd() { ! pod_processes "$1"; }
 
 # lose_disks N...: these nodes come back with an empty data directory.
 lose_disks() {
@@ -225,7 +232,7 @@ late_volume() {
 	sh_every 'mv /var/lib/etcd /srv/volume; mkdir -m 0700 /var/lib/etcd; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	for n in "${machines[@]}"; do
 		until_ok 120 "the wait for the volume on machine $n" shows "$n" log 'there is no file .etcd-volume'
-		waiting[$n]=$(on "$n" sh -c 'grep -lx etcdinit /proc/[0-9]*/comm')
+		waiting[$n]=$(pod_processes "$n")
 	done
 	sh_every 'mount --bind /srv/volume /var/lib/etcd'
 	# A new container would see the volume anyway, so the process that has waited must become etcd.
