@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/etcdinit/etcdinit"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // member is an embedded etcd of a test. Its server is nil while it is stopped.
@@ -28,7 +29,11 @@ type member struct {
 
 func newMembers(t *testing.T, names ...string) []*member {
 	t.Helper()
-	configs, err := loopbackCluster(t.TempDir(), names...)
+	var ports []uint16
+	for range names {
+		ports = append(ports, freeport.Port(t), freeport.Port(t))
+	}
+	configs, err := loopbackCluster(t.TempDir(), ports, names...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -79,12 +78,8 @@ func promoteAndWait(ctx context.Context, cfg etcdinit.Config, server *embed.Etcd
 }
 
 // loopbackCluster returns the settings of members that share this host, and therefore each need their own
-// directory and ports. On separate hosts, all would have the same ConfigFile and no SelfName.
-func loopbackCluster(dir string, names ...string) ([]etcdinit.Config, error) {
-	ports, err := freePorts(2 * len(names))
-	if err != nil {
-		return nil, err
-	}
+// directory and two ports. On separate hosts, all would have the same ConfigFile and no SelfName.
+func loopbackCluster(dir string, ports []uint16, names ...string) ([]etcdinit.Config, error) {
 	var members inventory
 	for i, name := range names {
 		members = append(members, discovery.Peer{Name: name, Host: "127.0.0.1", Port: ports[2*i]})
@@ -109,19 +104,6 @@ func loopbackCluster(dir string, names ...string) ([]etcdinit.Config, error) {
 	return configs, nil
 }
 
-func freePorts(n int) ([]uint16, error) {
-	var ports []uint16
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer l.Close() //nolint:gocritic // Each port stays taken until all are chosen.
-		ports = append(ports, uint16(l.Addr().(*net.TCPAddr).Port))
-	}
-	return ports, nil
-}
-
 // Three embedded etcds boot at once from the program's own discovery source.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -131,7 +113,8 @@ func Example() {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	configs, err := loopbackCluster(dir, "a", "b", "c")
+	ports := []uint16{23811, 23812, 23813, 23814, 23815, 23816}
+	configs, err := loopbackCluster(dir, ports, "a", "b", "c")
 	if err != nil {
 		panic(err)
 	}

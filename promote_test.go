@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 
 	"github.com/etcdinit/etcdinit"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 func TestPromoteVoterWithoutLogin(t *testing.T) {
@@ -39,10 +40,7 @@ func TestPromoteOperatorsLearner(t *testing.T) {
 			a := newMembers(t, "a")[0]
 			startAll(t, etcdinit.Seeded, a)
 			ctx := limited(t)
-			ports, err := freePorts(2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			ports := []uint16{freeport.Port(t), freeport.Port(t)}
 			peerURL := fmt.Sprint("http://127.0.0.1:", ports[0])
 			client := v3client.New(a.server.Server)
 			defer client.Close()

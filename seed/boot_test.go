@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"syscall"
 	"testing"
@@ -14,22 +13,9 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
-
-// freeURL is a free URL on loopback.
-func freeURL(tb testing.TB) string {
-	tb.Helper()
-	var lc net.ListenConfig
-	l, err := lc.Listen(tb.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		tb.Fatal(err)
-	}
-	return "http://" + l.Addr().String()
-}
 
 // listen sets the two URLs of an embedded server.
 func listen(tb testing.TB, cfg *embed.Config, peer, client string) {
@@ -91,7 +77,7 @@ func TestBoot(t *testing.T) {
 			if tc.separate {
 				wal = t.TempDir()
 			}
-			peer, client := freeURL(t), freeURL(t)
+			peer, client := freeport.URL(t), freeport.URL(t)
 			p := mustApply(t, seed.Spec{
 				DataDir: dir, WALDir: wal, Token: "boot", Self: "solo",
 				Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
@@ -136,7 +122,7 @@ func TestBootTrio(t *testing.T) {
 	var members []seed.Member
 	for i := range 3 {
 		members = append(members, seed.Member{
-			Name: fmt.Sprint("m", i), PeerURLs: []string{freeURL(t)}, ClientURLs: []string{freeURL(t)},
+			Name: fmt.Sprint("m", i), PeerURLs: []string{freeport.URL(t)}, ClientURLs: []string{freeport.URL(t)},
 		})
 	}
 	type boot struct {

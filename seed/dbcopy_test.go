@@ -17,13 +17,14 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // host runs one etcd with some keys and adds a member at peer.
 func host(t *testing.T, peer string, learner bool) (e *embed.Etcd, added types.ID, joined seed.Joined) {
 	t.Helper()
-	own, client := freeURL(t), freeURL(t)
+	own, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()
 	mustApply(t, seed.Spec{
 		DataDir: dir, Token: "fed", Self: "one", Members: []seed.Member{{Name: "one", PeerURLs: []string{own}, ClientURLs: []string{client}}},
@@ -69,7 +70,7 @@ func whole(data []byte) seed.Snapshot {
 // that does not know it, or comes from another point, is refused.
 func TestFedBoots(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	e, id, joined := host(t, peer, true)
 	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "fed"}
 	staged := mustStage(t, spec, whole(snapshotOf(t, e)))
@@ -115,7 +116,7 @@ func TestFedBoots(t *testing.T) {
 func TestFedRefuses(t *testing.T) {
 	t.Parallel()
 	data, _ := aSnapshot(t)
-	_, _, joined := host(t, freeURL(t), true)
+	_, _, joined := host(t, freeport.URL(t), true)
 	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "fed"}
 	plan, err := seed.NewJoiner(spec, joined)
 	if err != nil {
@@ -133,7 +134,7 @@ func TestFedRefuses(t *testing.T) {
 // than its raft has (etcd's issue 19557), would accept no entry, or count the wrong votes.
 func TestFedRefusesMeta(t *testing.T) {
 	t.Parallel()
-	e, _, joined := host(t, freeURL(t), true)
+	e, _, joined := host(t, freeport.URL(t), true)
 	data := snapshotOf(t, e)
 	for _, tt := range []struct{ key, value, want string }{
 		{"term", string(make([]byte, 8)), "which entry it has applied"},
@@ -166,7 +167,7 @@ func TestFedRefusesMeta(t *testing.T) {
 func TestRescueBoots(t *testing.T) {
 	t.Parallel()
 	e, id, joined := host(t, "http://127.0.0.1:1", false)
-	right, client := freeURL(t), freeURL(t)
+	right, client := freeport.URL(t), freeport.URL(t)
 	joined.Self.PeerURLs = []string{right}
 	spec := seed.Spec{DataDir: filepath.Join(t.TempDir(), "data"), Token: "fed"}
 	staged := mustStage(t, spec, whole(snapshotOf(t, e)))
@@ -200,7 +201,7 @@ func TestRescueBoots(t *testing.T) {
 		[]string{"http://127.0.0.1:1"}) {
 		t.Fatalf("after its first run: %+v, %v", st, err)
 	}
-	for _, now := range []string{right, freeURL(t)} {
+	for _, now := range []string{right, freeport.URL(t)} {
 		two = start(t, spec.DataDir, "", "two", right, client)
 		urls, err := types.NewURLs([]string{now})
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -341,7 +342,7 @@ func TestFileSystems(t *testing.T) {
 func TestFedRoom(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
-	e, _, joined := host(t, freeURL(t), true)
+	e, _, joined := host(t, freeport.URL(t), true)
 	data := snapshotOf(t, e)
 	data = append(data[:len(data)-sha256.Size], make([]byte, 40<<20)...) // like a database that was compacted
 	sum := sha256.Sum256(data)

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 	"github.com/etcdinit/etcdinit/seed"
@@ -142,7 +143,7 @@ func waitForWAL(t *testing.T, path, state string) []byte {
 // one member.)
 func TestEmbeddedWAL(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	spec := seed.Spec{
 		DataDir: t.TempDir(), Token: "live", Self: "a",
 		Members: []seed.Member{

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -162,7 +163,7 @@ func TestJoinerRecordIsChecked(t *testing.T) {
 // knowing any other member, and becomes a voter. Inspect recognises it in each state.
 func TestBootJoiner(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	first := t.TempDir()
 	mustApply(t, seed.Spec{
 		DataDir: first, Token: "join", Self: "a",
@@ -170,7 +171,7 @@ func TestBootJoiner(t *testing.T) {
 	})
 	a := start(t, first, "", "a", peer, client)
 	defer a.Close()
-	newPeer, newClient := freeURL(t), freeURL(t)
+	newPeer, newClient := freeport.URL(t), freeport.URL(t)
 	added, err := a.Server.AddMember(t.Context(), learnerAt(newPeer))
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
@@ -188,7 +189,7 @@ func TestNewer(t *testing.T) {
 // before that write does not count.
 func TestCopyKeepsTheEnd(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()
 	mustApply(t, seed.Spec{
 		DataDir: dir, Token: "end", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
@@ -225,7 +226,7 @@ func TestCopyKeepsTheEnd(t *testing.T) {
 	}
 	cfg := embed.NewConfig()
 	cfg.Dir, cfg.Name, cfg.ForceNewCluster = c.Dir, "forced", true
-	listen(t, cfg, freeURL(t), freeURL(t))
+	listen(t, cfg, freeport.URL(t), freeport.URL(t))
 	forced, err := embed.StartEtcd(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -256,7 +257,7 @@ func TestCopyKeepsTheEnd(t *testing.T) {
 // take the end of the log, because etcd does not sync that index.
 func TestDatabaseLags(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()
 	mustApply(t, seed.Spec{
 		DataDir: dir, Token: "lags", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
@@ -306,7 +307,7 @@ func TestDatabaseLags(t *testing.T) {
 // TestRefusedLearner: etcd refuses a second learner only when it applies the entry, so the log has it.
 func TestRefusedLearner(t *testing.T) {
 	t.Parallel()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()
 	mustApply(t, seed.Spec{DataDir: dir, Token: "refused", Self: "solo", Members: []seed.Member{{Name: "solo", PeerURLs: []string{peer}}}})
 	e := start(t, dir, "", "solo", peer, client)

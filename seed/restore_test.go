@@ -23,6 +23,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -44,7 +45,7 @@ func snapshotOf(t *testing.T, e *embed.Etcd) []byte {
 // aSnapshot is one with the keys k0 to k9, written twice, and its last revision.
 func aSnapshot(t *testing.T) (data []byte, revision int64) {
 	t.Helper()
-	peer, client := freeURL(t), freeURL(t)
+	peer, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()
 	mustApply(t, seed.Spec{
 		DataDir: dir, Token: "old", Self: "old", Members: []seed.Member{{Name: "old", PeerURLs: []string{peer}, ClientURLs: []string{client}}},
@@ -94,7 +95,7 @@ func restoreBoots(t *testing.T, data []byte, revision int64, bump uint64, separa
 	t.Helper()
 	var members []seed.Member
 	for i := range 3 {
-		members = append(members, seed.Member{Name: fmt.Sprint("m", i), PeerURLs: []string{freeURL(t)}, ClientURLs: []string{freeURL(t)}})
+		members = append(members, seed.Member{Name: fmt.Sprint("m", i), PeerURLs: []string{freeport.URL(t)}, ClientURLs: []string{freeport.URL(t)}})
 	}
 	var plans []*seed.Plan
 	var seats []seed.Seat

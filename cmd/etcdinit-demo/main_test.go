@@ -10,30 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
-// freePort is a port that was free on every one of the members' addresses.
-func freePort(t *testing.T, members int) string {
+func freePort(t *testing.T) string {
 	t.Helper()
-	for range 20 {
-		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp4", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
-		c := &cluster{peerPort: port, clientPort: port}
-		for i := range members {
-			c.members = append(c.members, newMember(i+1, t.TempDir()))
-		}
-		if c.checkAddresses() == nil {
-			return strconv.Itoa(port)
-		}
-	}
-	t.Fatal("no port is free on all loopback addresses")
-	return ""
+	return strconv.Itoa(int(freeport.Port(t)))
 }
 
 // TestDemo boots real clusters, from records to a written key.
@@ -44,7 +27,7 @@ func TestDemo(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		t.Run(strconv.Itoa(members), func(t *testing.T) {
 			var out strings.Builder
-			args := []string{"--members", strconv.Itoa(members), "--peer-port", freePort(t, members), "--client-port", freePort(t, members)}
+			args := []string{"--members", strconv.Itoa(members), "--peer-port", freePort(t), "--client-port", freePort(t)}
 			if err := run(t.Context(), args, &out); err != nil {
 				t.Fatalf("%v\n%s", err, out.String())
 			}
@@ -82,7 +65,7 @@ func TestStories(t *testing.T) {
 		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as the stage slow does")
 	}
 	var out strings.Builder
-	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t, 4), "--client-port", freePort(t, 4)},
+	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t), "--client-port", freePort(t)},
 		&out)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out.String())

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path"
@@ -16,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdinit/etcdinit/discovery/execplugin"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -94,14 +94,7 @@ func TestPluginsReadmePod(t *testing.T) {
 	if err := os.WriteFile(hostsFile, []byte(hosts.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	peerPort := l.Addr().(*net.TCPAddr).Port
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	peerPort := int(freeport.Port(t))
 
 	var nodes []string
 	var inits []*exec.Cmd

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -25,19 +26,11 @@ func ports(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: ports NAME...")
 	}
-	var held []net.Listener // closed after the last one, so that the ports differ
-	defer func() {
-		for _, l := range held {
-			ts.Check(l.Close())
-		}
-	}()
 	for _, name := range args {
-		l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp4", "127.0.0.1:0")
+		port, reservation, err := freeport.Reserve(context.Background())
 		ts.Check(err)
-		held = append(held, l)
-		_, port, err := net.SplitHostPort(l.Addr().String())
-		ts.Check(err)
-		ts.Setenv(name, port)
+		ts.Defer(func() { ts.Check(reservation.Close()) })
+		ts.Setenv(name, strconv.Itoa(int(port)))
 	}
 }
 

@@ -18,16 +18,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 func freeURL(t *testing.T) []url.URL {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return []url.URL{{Scheme: "http", Host: l.Addr().String()}}
+	return []url.URL{{Scheme: "http", Host: freeport.Addr(t)}}
 }
 
 // testMember is an etcd in the test's process.

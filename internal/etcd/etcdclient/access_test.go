@@ -28,6 +28,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
 	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // serveTLS starts a member that requires a client certificate. It serves its status, its metrics
@@ -115,7 +116,7 @@ func TestOwnEtcdOnLoopback(t *testing.T) {
 func TestPlainMemberOfTLSCluster(t *testing.T) {
 	l := listenAt(t, "127.0.0.1:0")
 	defer serveStatus(l, 1)()
-	c, err := Open([]string{"https://" + closedPort(t)}, Access{Insecure: true})
+	c, err := Open([]string{"https://" + freeport.Addr(t)}, Access{Insecure: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func TestPlainMemberOfTLSCluster(t *testing.T) {
 // once. It dials 0.0.0.0, which reaches this host but is not exempt from proxies like 127.0.0.1.
 func TestProxyVariablesAreIgnored(t *testing.T) {
 	if os.Getenv("TEST_BEHIND_PROXY") == "" {
-		proxy := "http://" + closedPort(t)
+		proxy := "http://" + freeport.Addr(t)
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		child.Env = append(os.Environ(), "TEST_BEHIND_PROXY=1", "HTTPS_PROXY="+proxy, "HTTP_PROXY="+proxy, "NO_PROXY=", "no_proxy=")
 		if out, err := child.CombinedOutput(); err != nil {
@@ -149,7 +150,7 @@ func TestHugeTLSFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range []Access{{CAFile: path}, {CertFile: path, KeyFile: path}} {
-		if _, err := Open([]string{"https://" + closedPort(t)}, a); !errors.Is(err, smallfile.ErrTooLarge) || ReasonOf(err) != Denied {
+		if _, err := Open([]string{"https://" + freeport.Addr(t)}, a); !errors.Is(err, smallfile.ErrTooLarge) || ReasonOf(err) != Denied {
 			t.Errorf("%+v: %v", a, err)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // TestReasons: etcd's own error texts, and what they mean for a caller.
@@ -138,7 +140,7 @@ func TestHash(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	m := Member{Name: "a", PeerURLs: []string{"http://" + closedPort(t), s.URL}}
+	m := Member{Name: "a", PeerURLs: []string{"http://" + freeport.Addr(t), s.URL}}
 	h, err := p.Hash(t.Context(), m, 2)
 	if err != nil || h != (Hash{Hash: 3628877040, Revision: 2, CompactRevision: -1}) {
 		t.Errorf("%+v, %v", h, err)

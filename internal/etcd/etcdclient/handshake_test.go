@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // TestCertificateProblemIsReported: a problem with certificates is reported, not only the timeout; if one
@@ -36,9 +38,9 @@ func TestCertificateProblemIsReported(t *testing.T) {
 		"an authority that is unknown": {[]string{open.URL}, Access{}, Denied},
 		"no client certificate":        {[]string{strict.URL}, trusts, Denied},
 		"one of two refuses":           {[]string{strict.URL, open.URL}, trusts, Unreachable},
-		"the other is away":            {[]string{strict.URL, "https://" + closedPort(t)}, trusts, Denied},
-		"all are away":                 {[]string{"https://" + closedPort(t)}, trusts, Unreachable},
-		"no TLS":                       {[]string{"http://" + closedPort(t)}, trusts, Unreachable},
+		"the other is away":            {[]string{strict.URL, "https://" + freeport.Addr(t)}, trusts, Denied},
+		"all are away":                 {[]string{"https://" + freeport.Addr(t)}, trusts, Unreachable},
+		"no TLS":                       {[]string{"http://" + freeport.Addr(t)}, trusts, Unreachable},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // the time is up

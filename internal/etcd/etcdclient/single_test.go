@@ -43,14 +43,6 @@ func listenAt(t *testing.T, at string) net.Listener {
 	return l
 }
 
-// closedPort returns an address at which nothing listens any more.
-func closedPort(t *testing.T) string {
-	t.Helper()
-	l := listenAt(t, "127.0.0.1:0")
-	defer closeIt(t, l)
-	return l.Addr().String()
-}
-
 func clientOf(t *testing.T, endpoint string) *Client {
 	t.Helper()
 	c, err := Open([]string{endpoint}, Access{})

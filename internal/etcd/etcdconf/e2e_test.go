@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
@@ -37,17 +37,7 @@ type node struct {
 
 func newNode(t *testing.T, minor string) *node {
 	t.Helper()
-	return &node{binary(t, minor), t.TempDir(), freeURL(t), freeURL(t)}
-}
-
-func freeURL(t *testing.T) string {
-	t.Helper()
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
+	return &node{binary(t, minor), t.TempDir(), freeport.URL(t), freeport.URL(t)}
 }
 
 func (n *node) data() string { return filepath.Join(n.dir, "data") }

@@ -3,7 +3,6 @@ package defrag
 import (
 	"context"
 	"errors"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 const (
@@ -47,13 +47,7 @@ func must(t *testing.T, err error) {
 
 func startCluster(t *testing.T, size int) *realCluster {
 	t.Helper()
-	var listeners []net.Listener
-	freeURL := func() []url.URL {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		listeners = append(listeners, l)
-		return []url.URL{{Scheme: "http", Host: l.Addr().String()}}
-	}
+	freeURL := func() []url.URL { return []url.URL{{Scheme: "http", Host: freeport.Addr(t)}} }
 	c := &realCluster{t: t, servers: make([]*embed.Etcd, size)}
 	var configs []*embed.Config
 	var peers []string
@@ -69,9 +63,6 @@ func startCluster(t *testing.T, size int) *realCluster {
 	}
 	errs := make([]error, size)
 	var starting sync.WaitGroup
-	for _, l := range listeners {
-		must(t, l.Close())
-	}
 	for i, cfg := range configs {
 		cfg.InitialCluster = strings.Join(peers, ",")
 		starting.Go(func() { c.servers[i], errs[i] = embed.StartEtcd(cfg) })

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -35,7 +36,7 @@ type node struct {
 // newNodes makes a cluster in a random subnet, so that tests can run at the same time.
 func newNodes(t *testing.T, size int) (nodes []*node) {
 	t.Helper()
-	x, y, port := byte(1+rand.N(250)), byte(rand.N(250)), uint16(10000+rand.N(22000))
+	x, y, port := byte(1+rand.N(250)), byte(rand.N(250)), freeport.Port(t)
 	members := make([]seed.Member, size)
 	for i := range members {
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, x, y, byte(i + 1)}), port)

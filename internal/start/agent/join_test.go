@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -20,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -38,7 +38,7 @@ func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	}
 	f.Listed.Members[2].IsLearner = false
 	f.Unreachable[clustertest.LearnerID] = 1 << 20 // it does not run
-	url = freeURL(t)
+	url = freeport.URL(t)
 	var err error
 	a.barrier, err = barrier.Open(t.Context(), barrier.Config{
 		Start: barrier.Start{Plan: barrierPlan(a.plan), State: barrier.Waiting}, Listen: []string{url}, Clock: a.clock, Log: a.Log,
@@ -55,20 +55,6 @@ func polling(t *testing.T) (a *agent, f *clustertest.Fake, url string) {
 	a.IfRunning = decision.Replace
 	a.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return f, nil }
 	return a, f, url
-}
-
-// freeURL is a peer URL on this host where nothing listens.
-func freeURL(t *testing.T) string {
-	t.Helper()
-	var lc net.ListenConfig
-	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err = l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return "http://" + l.Addr().String()
 }
 
 // calls is the call of an etcd to a member's URL, for the member with this ID.

@@ -35,6 +35,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -63,14 +64,11 @@ func newLab(t *testing.T, members int) *lab {
 	t.Helper()
 	l := &lab{addrs: make(map[string]string), views: make(map[string]map[string]string), fault: make(map[string]error)}
 	l.subnet = fmt.Sprintf("127.%d.%d.", 1+rand.N(250), rand.N(250))
-	var lc net.ListenConfig
-	// Below the ports that the system hands out, so that no two labs share one. No test uses this address:
-	// a child of another test may keep the listener open for a moment.
-	held, err := lc.Listen(t.Context(), "tcp", l.subnet+"254:"+strconv.Itoa(10000+rand.N(22000)))
+	l.port = freeport.Port(t)
+	held, err := new(net.ListenConfig).Listen(t.Context(), "tcp", l.ip(254)+":0")
 	if err != nil {
 		t.Skipf("no addresses on loopback here: %v", err)
 	}
-	l.port = netip.MustParseAddrPort(held.Addr().String()).Port()
 	if err := held.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -13,20 +13,15 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
-// freeURLs returns loopback addresses that are free now.
+// freeURLs returns loopback URLs whose ports are reserved for the test.
 func freeURLs(t *testing.T, scheme string, n int) []string {
 	t.Helper()
 	urls := make([]string, 0, n)
-	var held []net.Listener
 	for range n {
-		l := listenOn(t, "127.0.0.1:0")
-		held = append(held, l)
-		urls = append(urls, scheme+"://"+l.Addr().String())
-	}
-	for _, l := range held { // only now, so that each is a different one
-		closeIt(t, l)
+		urls = append(urls, scheme+"://"+freeport.Addr(t))
 	}
 	return urls
 }
