@@ -24,8 +24,12 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	}
 	written := s.written
 	details := s.details()
+	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && (c.ofPod || !s.member) })
 	failed := slices.IndexFunc(s.searched, func(c *candidate) bool {
-		return c.err != nil && !resolve.NotServed(c.err) && (c.ofPod || !s.member || written.found())
+		if resolve.NotServed(c.err) && !ruledOut { // A refusal matters only if it has ruled out records.
+			return false
+		}
+		return c.err != nil && (c.ofPod || !s.member || written.found())
 	})
 	foreign := slices.IndexFunc(s.searched, (*candidate).found)
 	switch {

@@ -188,7 +188,7 @@ func (s *search) firstWithRecords() *candidate {
 	if s.writtenFirst && takeWritten {
 		return written
 	}
-	failed := false
+	var failed, refused bool
 	for _, c := range s.searched {
 		switch {
 		case failed && written.pending():
@@ -197,8 +197,10 @@ func (s *search) firstWithRecords() *candidate {
 			return nil
 		case c.pending():
 			return c
-		case c.empty(), resolve.NotServed(c.err), c.found() && s.member && !c.ofPod:
-		case c.found() && !failed:
+		case resolve.NotServed(c.err): // The name as written may still be in that server's zone.
+			refused = true
+		case c.empty(), c.found() && s.member && !c.ofPod:
+		case c.found() && !failed && !refused:
 			return c
 		case c.found(), c.ofPod: // The name as written must not take the place of this one.
 			return nil

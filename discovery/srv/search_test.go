@@ -46,9 +46,10 @@ func failing(domain string) dnstest.Faults {
 }
 
 // servingOnly refuses the queries for all other domains.
-func servingOnly(domain string) dnstest.Faults {
+func servingOnly(domains ...string) dnstest.Faults {
 	return dnstest.Faults{Rewrite: func(m *dns.Msg) {
-		if !strings.HasSuffix(m.Question[0].Name, "."+domain+".") {
+		hasName := func(domain string) bool { return strings.HasSuffix(m.Question[0].Name, "."+domain+".") }
+		if !slices.ContainsFunc(domains, hasName) {
 			m.Rcode = dns.RcodeRefused
 		}
 	}}
@@ -129,6 +130,15 @@ func TestSearchList(t *testing.T) {
 		},
 		"no member, a zone's own server": {
 			source: "etcd", conf: podConf, zone: cluster("etcd", 20, 21), faults: servingOnly("etcd"), noMember: true, domain: "etcd",
+		},
+		"no member, a domain is refused": {
+			source: "etcd", conf: fewDots, zone: own, faults: servingOnly("b.test"), noMember: true, err: "REFUSED",
+		},
+		"no member, only one domain is refused": {
+			source: "etcd", conf: fewDots, zone: own, faults: servingOnly("b.test", "etcd"), noMember: true, err: "REFUSED",
+		},
+		"pod, its domains are refused": {
+			source: "etcd", conf: podConf, zone: foreign, faults: servingOnly("a.test", "etcd"), err: "no SRV records",
 		},
 		"pod in no answer":          {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + namespace, domain: "etcd.ns.svc.k8s"},
 		"pod, with its namespace":   {source: "etcd.ns", conf: podConf, zone: namespace, domain: "etcd.ns.svc.k8s"},
