@@ -36,6 +36,11 @@ func WriteOwned(path string, data []byte, mode os.FileMode, owner *Owner) error 
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
+	return Replace(path, data, mode, owner)
+}
+
+// Replace is like WriteOwned, but replaces whatever is at path. It never follows a link there.
+func Replace(path string, data []byte, mode os.FileMode, owner *Owner) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -14,13 +14,16 @@ func (b *Builder) writeConfig(data []byte) error {
 	if info, err := os.Stat(b.Etcd.File); b.Etcd.File != "" && err == nil {
 		mode = info.Mode().Perm()
 	}
+	existing, err := os.Lstat(b.ConfigOut)
+	special := err == nil && !existing.Mode().IsRegular()
 	switch {
 	case os.Geteuid() != 0: // No other user can give a file away.
 	case b.Owner != nil:
 		return atomicfile.WriteOwned(b.ConfigOut, data, mode, (*atomicfile.Owner)(b.Owner))
+	case special: // etcd's user may have made a link, and must not get the file behind it.
 	case mode&0o004 == 0 && !b.Exec(): // With exec, etcd runs as root too.
 		// In a container, root may be unable to give a file away. etcd then runs as root, too.
-		if atomicfile.WriteOwned(b.ConfigOut, data, mode, b.readerOf(mode)) == nil {
+		if atomicfile.Replace(b.ConfigOut, data, mode, b.readerOf(mode)) == nil {
 			return nil
 		}
 	}
