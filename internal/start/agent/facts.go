@@ -90,6 +90,15 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	if step == decision.StepOpenBarrier && a.port.blocked != nil {
 		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
 	}
+	if step == decision.StepPoll { // If the time ran out between two polls of a wait, the last answer is the reason.
+		in := a.input(true)
+		in.Running.Asked = true
+		out := a.decide(in)
+		if out.Step == decision.StepRefuse && out.Rule == a.waits.lastRule {
+			a.rule = out.Rule
+			return a.refusal(ctx, out)
+		}
+	}
 	if step == decision.StepStage && a.restoreList.obstacle != nil {
 		return a.facts().NoClusterNoSnapshot(a.restoreList.obstacle, context.Cause(ctx))
 	}

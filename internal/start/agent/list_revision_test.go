@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -106,6 +107,23 @@ func TestSeenRevisionOutlastsItsLocation(t *testing.T) {
 	until(t, "the snapshot is not staged", func() bool { return len(b.state(t).Staged) > 0 })
 	must(t, os.RemoveAll(dir))
 	b.runs(t, "c0ffee", b.started(2), 2)
+	r.refused(exit.Unsafe, string(exit.ReasonClusterRuns), savedName(9))
+}
+
+// TestTimeoutBetweenTwoPolls lets the time run out while the peers are asked, after the pause of a wait.
+func TestTimeoutBetweenTwoPolls(t *testing.T) {
+	t.Parallel()
+	b := newBare(t, 1, 2)
+	var waiting atomic.Pointer[running]
+	b.serve(t, b.lab.ip(2), fakeEtcd("c0ffee", func() []listed {
+		if r := waiting.Load(); r != nil {
+			r.stop(sleep.TimeoutError{After: time.Minute})
+		}
+		return b.started(2)
+	}))
+	r := b.start(t, b.loneMember(1).joins, from(t, folderWith(t, 9)), limit(0))
+	r.sees("cluster c0ffee has probably started empty")
+	waiting.Store(r)
 	r.refused(exit.Unsafe, string(exit.ReasonClusterRuns), savedName(9))
 }
 

@@ -34,6 +34,7 @@ const (
 // waitState is what a run remembers from one wait to the next.
 type waitState struct {
 	reported *lastWait
+	lastRule decision.Rule           // the rule of the last step that was begun
 	pause    time.Duration           // the length of the last pause between rounds
 	since    map[string]progress.Row // by name: the last state of each peer, and when it entered it
 	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
@@ -47,6 +48,7 @@ func (w *waitState) progressed() { w.pause = 0 }
 
 // noteStep records that a step is about to begin. joins is set if this node may join a running cluster.
 func (w *waitState) noteStep(out decision.Outcome, joins bool) {
+	w.lastRule = out.Rule
 	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
 		w.reported.forget()
 	}
