@@ -95,7 +95,8 @@ func restoreBoots(t *testing.T, data []byte, revision int64, bump uint64, separa
 	t.Helper()
 	var members []seed.Member
 	for i := range 3 {
-		members = append(members, seed.Member{Name: fmt.Sprint("m", i), PeerURLs: []string{freeport.URL(t)}, ClientURLs: []string{freeport.URL(t)}})
+		peer, client := freeport.URL(t), freeport.URL(t)
+		members = append(members, seed.Member{Name: fmt.Sprint("m", i), PeerURLs: []string{peer}, ClientURLs: []string{client}})
 	}
 	var plans []*seed.Plan
 	var seats []seed.Seat
