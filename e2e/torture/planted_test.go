@@ -54,7 +54,7 @@ func plants() []plant {
 			// fault alone loses nothing.
 			name: "and an etcd that lists nobody yet lets a member go", bodies: []body{
 				computed,
-				{"internal/start/decision/conditions.go", "waitsForMe", `{
+				{"internal/start/decision/conditions.go", "listsMeAsUnstarted", `{
 	return v.Status == barrier.Unstarted || v.Status == barrier.Inconclusive
 }`},
 			},

@@ -85,7 +85,7 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 		} else if !b.mayLeave() {
 			delete(b.reports, id)
 		}
-		b.answered[id] = b.answered[id] || p.Answered
+		b.answered[id] = b.answered[id] || p.GotAnswer
 		if _, reported := b.reports[id]; !reported || (b.mayLeave() && !b.answered[id]) {
 			awaited = append(awaited, *p)
 		}

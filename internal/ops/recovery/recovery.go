@@ -196,7 +196,7 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 		return err
 	}
 	if b.Of != 0 {
-		b.position.Of = b.Of.String()
+		b.position.ClusterToRestore = b.Of.String()
 	}
 	if state.Kind == seed.Empty {
 		return nil

@@ -55,7 +55,7 @@ type Survivor struct {
 func Reported(p *barrier.PeerView, view *barrier.View, of types.ID) bool {
 	a := &p.Last.Answer
 	return p.Last.Kind == barrier.Agent && p.Status != barrier.WrongMember && a.LogPosition != nil &&
-		(of == 0 || a.LogPosition.Of == of.String()) && barrier.SameMembers(a.Members, view.Plan.Members)
+		(of == 0 || a.LogPosition.ClusterToRestore == of.String()) && barrier.SameMembers(a.Members, view.Plan.Members)
 }
 
 // HasNewer reports whether a peer has newer data than chosen. The lost cluster was then started

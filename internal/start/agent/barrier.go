@@ -87,7 +87,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 	stamp := a.readCAStamp()
 	cfg := a.barrierConfig()
 	open := barrier.Open
-	if !a.listens || a.disk == decision.DiskNoMetadata {
+	if !a.listens || a.disk == decision.DiskPendingNoRoster {
 		open = func(_ context.Context, cfg barrier.Config) (*barrier.Barrier, error) {
 			return barrier.New(cfg)
 		}
@@ -126,7 +126,7 @@ func (n *Node) readCAStamp() string {
 // barrier is opened with the new CA. Certificates and keys are read for each connection anyway.
 func (a *agent) reloadCA() (again bool, err error) {
 	refused := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool {
-		return p.Last.Trust != barrier.Trusted || p.Refused != ""
+		return p.Last.Trust != barrier.Trusted || p.RefusalReason != ""
 	})
 	if !refused || a.released || a.readCAStamp() == a.port.caStamp {
 		return false, nil
@@ -165,7 +165,7 @@ func (a *agent) inspectAfterPause(ctx context.Context) error {
 // waitForListenAddress waits while a listen address is in use or missing. It fails at once if an etcd
 // uses the address.
 func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenError) error {
-	if taken.By.Kind == barrier.Etcd {
+	if taken.UsedBy.Kind == barrier.Etcd {
 		return &exit.Error{
 			Status: exit.Unsafe, Reason: exit.ReasonEtcdRunsHere,
 			Msg:     "an etcd already listens on this node's peer port",
@@ -191,7 +191,7 @@ func (a *agent) noListenAddress(cause error) error {
 		Details: []string{a.port.blocked.Error(), cause.Error(), a.facts().LeftOnDisk()},
 		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
 	}
-	if a.port.blocked.Absent() {
+	if a.port.blocked.AddressAbsent() {
 		e.Reason = exit.ReasonListenAddressAbsent
 		e.Msg = "this host does not have the peer listen address"
 		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
@@ -205,7 +205,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		Start: barrier.Start{
 			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.restore.Announced(),
 		},
-		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, Unchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil && a.watcher != nil {
 		cfg.Dial = a.watcher.Addrs.Dial
@@ -235,10 +235,10 @@ func (a *agent) barrierConfig() barrier.Config {
 		if a.join.callers != nil { // the members connect to a new learner at once, and retry every 100 ms
 			cfg.Callers = a.join.callers(a.state.MemberID.String(), a.state.ClusterID.String())
 		}
-	case decision.DiskNoMetadata, decision.DiskUsed, decision.DiskOurs:
+	case decision.DiskPendingNoRoster, decision.DiskUsedWhilePending, decision.DiskMemberData:
 		cfg.State = barrier.Committed
 		cfg.ClusterID = a.state.ClusterID.String()
-	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackage,
+	case decision.DiskEmpty, decision.DiskReleased, decision.DiskUnnamed, decision.DiskRemoved, decision.DiskPackageCluster,
 		decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	for _, l := range a.Etcd.PeerListeners() {

@@ -25,7 +25,7 @@ type bootstrapState struct {
 	// caller is an etcd that discovery lacks and that lists this node. It is the zero value if there is none.
 	caller barrier.EtcdAnswer
 	// proof shows that a pending roster cannot be completed, so that its seed may be withdrawn.
-	proof barrier.Proof
+	proof barrier.WithdrawalProof
 }
 
 // updateProof adds a round of a pending seed to the proof.
@@ -40,7 +40,7 @@ func (b *bootstrapState) updateProof(view *barrier.View, now time.Duration) {
 }
 
 // forgetProof makes the proof begin again with the next round.
-func (b *bootstrapState) forgetProof() { b.proof = barrier.Proof{} }
+func (b *bootstrapState) forgetProof() { b.proof = barrier.WithdrawalProof{} }
 
 // prepare gives the disk its ID. The ID is durable before it is reported to any peer.
 func (a *agent) prepare() error {
@@ -87,7 +87,7 @@ func (a *agent) commit(ctx context.Context) error {
 // seedAlone writes a seed without waiting for other members.
 func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	plan := a.plan
-	if out.Rule == decision.RuleNone {
+	if out.Rule == decision.RuleNoBarrier {
 		a.warnOf(exit.Message{
 			Msg:     "--bootstrap-quorum=none: no peer is asked, so a lost disk is NOT detected",
 			Details: []string{"seeding a member again after it has lost its disk can destroy acknowledged writes"},
@@ -99,7 +99,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	if err := a.write(ctx, plan); err != nil {
 		return err
 	}
-	if a.disk != decision.DiskOurs || a.state.ClusterID != plan.ClusterID {
+	if a.disk != decision.DiskMemberData || a.state.ClusterID != plan.ClusterID {
 		return a.reset() // another process changed the directory
 	}
 	a.restart.seededHere()

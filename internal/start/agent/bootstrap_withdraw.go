@@ -63,7 +63,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			return a.dir.withdraw(a.state, a.Log)
 		}
 		a.scheduleLookup()
-		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.bootstrap.proof.Missing}
+		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.bootstrap.proof.FailureReason}
 		if a.sleep(ctx, barrier.ProofTime/4, wait) != nil {
 			return nil, a.unproven(ctx)
 		}
@@ -105,7 +105,7 @@ func (a *agent) unproven(ctx context.Context) error {
 		Status: exit.Disagree, Reason: exit.ReasonNotProven,
 		Msg: "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
 		Details: []string{
-			exit.Detail("missing", a.bootstrap.proof.Missing), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error(),
+			exit.Detail("missing", a.bootstrap.proof.FailureReason), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error(),
 		},
 		Note:  "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
 		Hints: []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},

@@ -161,7 +161,7 @@ func (a *agent) lookupInterval() time.Duration {
 		case p.OneWay && time.Since(a.port.opened) > recheckInterval: // at first it may still be starting
 			return recheckSoon
 		case p.Agreed, p.Committed, p.LeftOut:
-		case a.disk == decision.DiskEmpty && p.Status.Agrees() && p.Status != barrier.IsReleased:
+		case a.disk == decision.DiskEmpty && p.Status.SamePlan() && p.Status != barrier.IsReleased:
 			present++
 		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.port.opened) < recheckSeldom:
 			every = recheckInterval
@@ -178,7 +178,7 @@ func (a *agent) lookupInterval() time.Duration {
 // progressOf grows with each member that appears, and with each step of a member.
 func progressOf(v *barrier.View) (sum int) {
 	for i := range v.Peers {
-		if p := &v.Peers[i]; p.Status.Agrees() {
+		if p := &v.Peers[i]; p.Status.SamePlan() {
 			sum += 1 + int(p.Status-barrier.IsWaiting)
 		}
 	}

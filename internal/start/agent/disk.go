@@ -47,7 +47,7 @@ func changedMeanwhile(err error) bool { return exit.IsSeed(err, seed.Changed) }
 // peers are asked, and again before each write, because a file that cannot be written must not
 // fail a run for which other members wait.
 func (a *agent) checkWritable(step decision.Step) error {
-	if step == decision.StepRefuse || (a.outputsWritable && !step.Writes()) {
+	if step == decision.StepRefuse || (a.outputsWritable && !step.AdvancesSeed()) {
 		return nil
 	}
 	if a.disk.Empty() {

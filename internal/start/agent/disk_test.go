@@ -205,7 +205,7 @@ func TestReleasedThenOther(t *testing.T) {
 	if err := a.observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if out := decision.Decide(a.input(false)); a.disk != decision.DiskOurs || out.Step != decision.StepFind {
+	if out := decision.Decide(a.input(false)); a.disk != decision.DiskMemberData || out.Step != decision.StepFind {
 		t.Errorf("the other data are %s, and the next step is %s", a.disk, out.Step)
 	}
 }
@@ -227,7 +227,7 @@ func TestTimeoutAfterTheRelease(t *testing.T) {
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	must(t, a.observe(expired))
-	if out := decision.Decide(a.input(true)); out.Rule != decision.RuleContradicted {
+	if out := decision.Decide(a.input(true)); out.Rule != decision.RuleReleaseContradicted {
 		t.Errorf("the rule is %q", out.Rule)
 	}
 }

@@ -30,21 +30,21 @@ decision is a line "decided" with its rule and step.
 All nodes start at once with empty disks and the same settings. Apart from waits, each makes six
 decisions. Each is listed with its text in the log, and its step's method:
 
-	RulePlan          "plan not known"          findPlan
+	RuleFindPlan         "plan not known"          findPlan
 	    asks discovery, finds this node and makes the plan
-	RuleAsk           "peers not asked"         openBarrier
+	RuleOpenBarrier      "peers not asked"         openBarrier
 	    opens the peer port; from now on, observe asks the peers
-	RuleAllThere      "all are there"           prepare
+	RuleAllPeersPresent  "all are there"           prepare
 	    gives the disk its ID, because all peers have the same plan
-	RuleAllAgree      "all propose one roster"  commit
+	RuleAllAgree         "all propose one roster"  commit
 	    writes the seed, because all propose the same roster of disk IDs
-	RuleAllCommitted  "all disks are bound"     release
+	RuleAllCommitted     "all disks are bound"     release
 	    removes the pending marker, because all have written their seeds
-	RuleHandOver      "released"                keep
+	RuleHandOver         "released"                keep
 	    ends the loop; result then writes the handoff for etcd
 
 The seed is the data directory of a member that has not run yet. While it is pending, etcd must not
-start on it. A node may also release its seed because a peer has done so (RuleReleased). Package
+start on it. A node may also release its seed because a peer has done so (RulePeerReleased). Package
 barrier has the protocol between the nodes.
 
 The first decision makes the SRV query. Await repeats it until the answer is complete. The scheme of
@@ -90,11 +90,11 @@ etcd finds its members in the data, it needs neither discovery nor initial-clust
 The directory has a member's data. Before any decision, observe checks that data with checkDisk and
 [seed.Check]. Three decisions follow:
 
-	RuleDiscover      "records not asked"       askDiscovery
+	RuleDiscover         "records not asked"       askDiscovery
 	    checks that the data belongs to this node
-	RuleRestartAsk    "data, peers not asked"   askPeers
+	RuleRestartAsk       "data, peers not asked"   askPeers
 	    asks the peers whether the member was removed, copied or replaced
-	RuleKeep          "ours"                    keep
+	RuleKeepData         "ours"                    keep
 	    ends the loop; result then writes the handoff for etcd
 
 askDiscovery calls [restartcheck.Compare], or [restartcheck.CompareList] without a discovery source.
@@ -124,7 +124,8 @@ of the groups that [decision.NewTable] lists in table.go. The first match wins, 
   - If the condition needs a new fact, add a field to [decision.Input]. Gather the fact in observe or
     in a step, and pass it in input.
   - If the row needs a new step, add a [decision.Step] and its cases in act, dryAct and tooLate. A
-    step that writes also belongs in [decision.Step.Writes], and one that bootstraps in startsCluster.
+    step that brings a seed closer to its release also belongs in [decision.Step.AdvancesSeed], and
+    one that bootstraps in startsCluster.
   - If the row waits or refuses, give it a message in package diagnosis.
 
 CONTRIBUTING.md lists the tests and pages that change with a rule.

@@ -82,7 +82,7 @@ func TestDocListsTheDecisions(t *testing.T) {
 	for _, heading := range []string{"A bootstrap", "A restart"} {
 		want := documentedRules(t, heading)
 		for i, got := range loggedRules(t, nodes) {
-			if k := slices.Index(got, decision.RuleReleased); k >= 0 { // a peer was faster
+			if k := slices.Index(got, decision.RulePeerReleased); k >= 0 { // a peer was faster
 				got[k] = decision.RuleAllCommitted
 			}
 			if len(got) == 0 || !slices.Equal(got, want) {

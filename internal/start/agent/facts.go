@@ -74,7 +74,7 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 		f.DeadUnknown = a.join.tracker.DeadUnknown(ctx)
 	}
 	e := f.Refusal(out)
-	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherRuns) {
+	if sleep.Expired(ctx) && (e.Status == exit.Disagree || out.Rule == decision.RuleOtherClusterRuns) {
 		e.Details = append(e.Details, exit.Detail("gave up", context.Cause(ctx).Error()))
 	}
 	return e
@@ -92,7 +92,7 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	}
 	if step == decision.StepPoll { // If the time ran out between two polls of a wait, the last answer is the reason.
 		in := a.input(true)
-		in.Running.Asked = true
+		in.Running.Polled = true
 		out := a.decide(in)
 		if out.Step == decision.StepRefuse && out.Rule == a.waits.lastRule {
 			a.rule = out.Rule
@@ -106,7 +106,8 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {
 			return err
 		} else if len(awaited) > 0 {
-			return a.refusal(ctx, decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWait, Status: exit.Disagree, Peers: awaited})
+			missing := decision.Outcome{Step: decision.StepRefuse, Rule: decision.RuleWaitForPeers, Status: exit.Disagree, Peers: awaited}
+			return a.refusal(ctx, missing)
 		}
 	}
 	if step == decision.StepStage { // the source may know which members it has waited for

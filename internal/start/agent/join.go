@@ -123,7 +123,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 		return nil
 	}
 	a.join.changing = true
-	if a.join.tracker.Running.Mine != decision.Absent {
+	if a.join.tracker.Running.OwnEntry != decision.NoEntry {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
 		}
@@ -183,7 +183,7 @@ func (a *agent) noteRemoval() (bool, error) {
 	err := a.holdingAnswers(func() error {
 		removal := seed.Removal{
 			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
-			Invited: c.Running.Mine == decision.NewLearner, Others: othersThan(c.List.Members, c.Mine.ID),
+			Invited: c.Running.OwnEntry == decision.UnstartedLearner, Others: othersThan(c.List.Members, c.Mine.ID),
 		}
 		err := a.dir.note(a.spec(*a.found), removal, a.Log)
 		if err != nil && !changedMeanwhile(err) {
@@ -214,7 +214,7 @@ func (a *agent) unfinishedRemoval() *seed.Removal {
 		p := &a.view.Peers[i]
 		listed := slices.ContainsFunc(p.Last.Members, func(l barrier.Member) bool { return l.ID == r.MemberID.String() })
 		otherCluster := p.Last.ClusterID != r.ClusterID.String()
-		if p.Status.Etcd() && !p.Counted && (listed || otherCluster) {
+		if p.Status.Etcd() && !p.OnPendingSeed && (listed || otherCluster) {
 			return nil
 		}
 	}

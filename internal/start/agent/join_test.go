@@ -102,7 +102,7 @@ func TestRemoveAgain(t *testing.T) {
 		decision.Outcome{Rule: decision.RuleReplaceLostVoter}); removed || err != nil || len(f.Removed) > 0 {
 		t.Errorf("removed %v by lists that do not agree: %v", f.Removed, err)
 	}
-	if a.join.tracker.Running.Asked {
+	if a.join.tracker.Running.Polled {
 		t.Error("the cluster is not asked again")
 	}
 	f.Agreeing = 2
@@ -177,13 +177,13 @@ func TestCutShort(t *testing.T) {
 		if got := a.unfinishedRemoval() != nil; got != tt.want {
 			t.Errorf("%s: cut short: %t", name, got)
 		}
-		if got := strings.Contains(a.facts().Refusal(decision.Outcome{Rule: decision.RuleUnlisted}).Error(),
+		if got := strings.Contains(a.facts().Refusal(decision.Outcome{Rule: decision.RuleNotAMember}).Error(),
 			"had removed c (ID "); got != tt.want {
 			t.Errorf("%s: the refusal names the removal: %t", name, got)
 		}
 		for _, invited := range []bool{false, true} {
 			n.Invited = invited
-			if got := a.input(false).Running.Invited; got != (tt.want && invited) {
+			if got := a.input(false).Running.LearnerAddedByHand; got != (tt.want && invited) {
 				t.Errorf("%s: welcome %t, invited %t", name, got, invited)
 			}
 		}
@@ -209,7 +209,7 @@ func TestEarlierRequestsStillCount(t *testing.T) {
 // TestSignalInGracePeriod: a run that is stopped while it waits for --replace-after reports that the time
 // starts again, also if the signal arrives during the next poll. No other wait does.
 func TestSignalInGracePeriod(t *testing.T) {
-	for rule, wantHint := range map[decision.Rule]bool{decision.RuleGracePeriod: true, decision.RuleUnhealthy: false} {
+	for rule, wantHint := range map[decision.Rule]bool{decision.RuleGracePeriod: true, decision.RuleOthersUnhealthy: false} {
 		a, _, _ := polling(t)
 		a.ReplaceAfter = 5 * time.Minute
 		ctx, stop := context.WithCancel(t.Context())

@@ -98,15 +98,15 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 // evidence collects what decision.OwnCluster needs.
 func (a *agent) evidence() *decision.Evidence {
 	e := &decision.Evidence{
-		Self:      barrier.Member{Name: cmp.Or(a.Etcd.Name, a.plan.Self.Name), PeerURLs: a.plan.Self.PeerURLs},
-		NoPeerURL: a.lacksPeerURL(a.plan.Self.PeerURLs),
-		Known:     a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
+		Self:          barrier.Member{Name: cmp.Or(a.Etcd.Name, a.plan.Self.Name), PeerURLs: a.plan.Self.PeerURLs},
+		NoPeerURL:     a.lacksPeerURL(a.plan.Self.PeerURLs),
+		ClusterOnDisk: a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
 	}
 	if len(a.plan.Members) > 1 { // a list of one has no barrier, so there a caller counts until the run ends
 		e.Callers = slices.DeleteFunc(e.Callers, func(c barrier.Caller) bool { return a.clock()-c.At > callerTime })
 	}
 	if r := a.state.Removal; r != nil && hosturl.Share(r.PeerURLs, a.plan.Self.PeerURLs) {
-		e.Known = r.ClusterID.String()
+		e.ClusterOnDisk = r.ClusterID.String()
 	}
 	if old := a.lastSetAside(); old != nil {
 		e.RemovedFrom = old.ClusterID.String()

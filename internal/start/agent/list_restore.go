@@ -230,7 +230,7 @@ func (a *agent) untilClusterAppears(ctx context.Context) (watched context.Contex
 
 func countEtcds(view *barrier.View) (n int) {
 	for i := range view.Peers {
-		if view.Peers[i].Status.Etcd() || view.Peers[i].Foreign {
+		if view.Peers[i].Status.Etcd() || view.Peers[i].HiddenEtcd {
 			n++
 		}
 	}

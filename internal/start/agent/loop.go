@@ -102,7 +102,7 @@ func (a *agent) perform(ctx context.Context, out decision.Outcome) (done bool, e
 	if ok, err := a.mayPerform(ctx, out); !ok {
 		return err != nil, err
 	}
-	if out.Step.Writes() {
+	if out.Step.AdvancesSeed() {
 		a.waits.forgetPeers()
 	}
 	return a.act(ctx, out)
@@ -198,17 +198,17 @@ func (a *agent) holdingAnswers(step func() error) error {
 	if a.barrier == nil {
 		return step()
 	}
-	return a.barrier.Act(step)
+	return a.barrier.RunStep(step)
 }
 
 // input collects what the decision table needs to know.
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
-		Disk: a.disk, Discovered: a.restart.Discovered, Cached: a.restart.cachePause > 0,
-		Asked: a.asked, View: a.view, Running: a.join.tracker.Running,
-		Expired: expired, Unmarked: a.unmarkedDir() != "", Restoring: a.disk.Empty() && a.restore.Due(&a.view),
+		Disk: a.disk, Discovered: a.restart.Discovered, DiscoveryMayBeCached: a.restart.cachePause > 0,
+		PeersAsked: a.asked, View: a.view, Running: a.join.tracker.Running,
+		TimedOut: expired, NoVolumeMarker: a.unmarkedDir() != "", SnapshotUnread: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
-			AskNobody: a.Quorum == QuorumNone, Without: a.Without, Existing: a.mustNotBootstrap(), IfRunning: a.IfRunning,
+			NoBarrier: a.Quorum == QuorumNone, Without: a.Without, StateExisting: a.mustNotBootstrap(), IfRunning: a.IfRunning,
 			FromInitialCluster: a.Discovery.FromInitialCluster(),
 			CustomBootstrap:    a.Restore != nil || a.MissedRestore != nil || a.EnableAuth,
 		},
@@ -216,16 +216,16 @@ func (a *agent) input(expired bool) decision.Input {
 	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
 		in.Restart = a.restart.peersVerdict(a.state)
 	}
-	in.SnapshotFirst = a.snapshotFirst()
+	in.MembersFromSnapshot = a.snapshotFirst()
 	in.JustBooted = a.restore.boot.holds
 	in.OtherData = len(a.dataBesideRestore()) > 0
 	in.Cluster = a.own.Basis
 	in.UnlistedCaller = a.bootstrap.caller.Kind == barrier.Etcd
-	in.AddedForASecond = a.own.addedForASecond(a.began)
-	in.OwnChange = a.join.changing || (a.state != nil && a.state.Removal != nil)
-	in.Running.Invited = a.join.tracker.Invited
+	in.UnstartedForASecond = a.own.addedForASecond(a.began)
+	in.BeganMemberChange = a.join.changing || (a.state != nil && a.state.Removal != nil)
+	in.Running.LearnerAddedByHand = a.join.tracker.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
-		in.Running.Invited = true // a run that was killed had taken the learner over
+		in.Running.LearnerAddedByHand = true // a run that was killed had taken the learner over
 	}
 	if a.plan != nil {
 		in.Members = len(a.plan.Members)

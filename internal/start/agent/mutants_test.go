@@ -24,27 +24,27 @@ func liveMutants() []liveMutant {
 	rows := func(names ...decision.Rule) liveRules { return liveRules{rows: simtest.Without(names...)} }
 	return []liveMutant{
 		{"only learners are added", "three grow to five", liveRules{addVoter: true}},
-		{"another run at my own URL", "two machines of one meet", rows(decision.RuleDuplicate)},
+		{"another run at my own URL", "two machines of one meet", rows(decision.RuleDuplicateAgent)},
 		{"an ID belongs to one disk", "a name moves while its member joins", liveRules{adopt: true}},
-		{"a copy of a joining disk", "a joining disk is cloned", rows(decision.RuleJoinStarted)},
-		{"a voter that was added for me", "a voter that never started", rows(decision.RuleNewVoter)},
-		{"a learner in the way is waited for", "three grow to five", says(func(r *decision.Running) { r.Dead = r.Retryable })},
+		{"a copy of a joining disk", "a joining disk is cloned", rows(decision.RuleJoinRanOnCopy)},
+		{"a voter that was added for me", "a voter that never started", rows(decision.RuleUnstartedVoter)},
+		{"a learner in the way is waited for", "three grow to five", says(func(r *decision.Running) { r.BlockedByDeadLearner = r.Retryable })},
 		{"two looks", "a volume is late", liveRules{atOnce: true}},
 		{"a member that has run is not rescued", "a voter is added that never comes, and its place is taken", liveRules{anySeat: true}},
 		{"the mark of a volume", "volumes that never come, with marks", liveRules{mountsLate: true}},
 		{"a lost member may run elsewhere", "two machines of one", liveRules{anyCaller: true}},
 		{
 			"all others are healthy", "five, a lost disk and a crash",
-			liveRules{anyList: true, input: func(in *decision.Input) { in.Running.Healthy, in.Running.GraceElapsed = true, true }},
+			liveRules{anyList: true, input: func(in *decision.Input) { in.Running.OthersHealthy, in.Running.GraceElapsed = true, true }},
 		},
 		{"an unreachable voter is not lost", "five, a lost disk and a crash", liveRules{downIsLost: true}},
 		{"two lost disks do not wait for each other", "five, two lost disks, killed", says(func(r *decision.Running) {
-			r.Healthy = r.Healthy && r.OthersLost == 0
+			r.OthersHealthy = r.OthersHealthy && r.OthersLost == 0
 		})},
 		{"what is removed is looked at again", "a learner is promoted while another machine takes its place", liveRules{anyList: true}},
 		{"a removal is noted before", "refused, and changed manually", liveRules{noNote: true}},
-		{"the proof of the URL", "two machines of one meet", says(func(r *decision.Running) { r.Proved = true })},
-		{"members on localhost", "members on localhost", says(func(r *decision.Running) { r.Localhost = false })},
+		{"the proof of the URL", "two machines of one meet", says(func(r *decision.Running) { r.QuorumConnected = true })},
+		{"members on localhost", "members on localhost", says(func(r *decision.Running) { r.MembersOnLocalhost = false })},
 		{"promoted with all keys", "a cluster without its old keys", liveRules{noHashes: true}},
 		{"promoted with all entries", "a learner that lags behind", liveRules{looksNear: true, noHashes: true}},
 		{"an idle cluster gets an entry", "an idle cluster", liveRules{noTouch: true}},

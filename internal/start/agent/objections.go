@@ -14,7 +14,7 @@ import (
 // the data or the cluster are refused, and so are those with which etcd would not start.
 func (a *agent) checkObjections() error {
 	switch a.disk {
-	case decision.DiskEmpty, decision.DiskPrepared, decision.DiskPending, decision.DiskNoMetadata, decision.DiskJoining:
+	case decision.DiskEmpty, decision.DiskPrepared, decision.DiskPending, decision.DiskPendingNoRoster, decision.DiskJoining:
 		if err := a.Etcd.Objections.Refusal(etcdconf.Misleading); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (a *agent) checkObjectionsBefore(out decision.Outcome) error {
 // startsEmptyCluster reports whether a decision leads to a new cluster without a snapshot. A node that
 // is set up neither to join nor to restore gets there as soon as it has found no running cluster.
 func (a *agent) startsEmptyCluster(out decision.Outcome) bool {
-	if out.Rule == decision.RuleWait {
+	if out.Rule == decision.RuleWaitForPeers {
 		return !a.joins() && a.Restore == nil
 	}
 	bootstraps := out.Step == decision.StepPrepare || startsCluster(out.Step)

@@ -77,7 +77,7 @@ type seedingCheck struct {
 // checkSeeding checks the settings of a bootstrap, a restore and a join. For a member with data, a
 // problem with them is a warning.
 func (a *agent) checkSeeding(ctx context.Context) error {
-	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskNoMetadata || a.disk == decision.DiskJoining
+	needed := a.disk.Empty() || a.disk == decision.DiskPending || a.disk == decision.DiskPendingNoRoster || a.disk == decision.DiskJoining
 	if a.CheckSeeding == nil || a.seeding.passed {
 		return nil
 	}
@@ -292,19 +292,19 @@ func (a *agent) diskOf(s *seed.State) decision.Disk {
 	case s.Self == nil:
 		return decision.DiskUnnamed
 	case s.PackageDefault && a.Discovery.Size > 1:
-		return decision.DiskPackage
+		return decision.DiskPackageCluster
 	case !s.Pending && a.released:
 		return decision.DiskReleased
 	case s.Pristine && s.Record != nil && s.Record.Kind == seed.RecordJoin: // the seed may be pending or released
 		return decision.DiskJoining
 	case !s.Pending:
-		return decision.DiskOurs
+		return decision.DiskMemberData
 	case !s.Pristine:
-		return decision.DiskUsed
+		return decision.DiskUsedWhilePending
 	case s.Record == nil && !a.madeForToken(s):
 		return decision.DiskOtherToken
 	case s.Record == nil:
-		return decision.DiskNoMetadata
+		return decision.DiskPendingNoRoster
 	case s.Record.Token != a.Etcd.Token():
 		return decision.DiskOtherToken
 	}

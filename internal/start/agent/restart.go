@@ -51,7 +51,9 @@ func (r *restartState) askAgain() {
 }
 
 // hasMember reports whether the directory has a member that needs no bootstrap or join to start.
-func (a *agent) hasMember() bool { return a.disk == decision.DiskOurs || a.disk == decision.DiskUsed }
+func (a *agent) hasMember() bool {
+	return a.disk == decision.DiskMemberData || a.disk == decision.DiskUsedWhilePending
+}
 
 // restartNode collects what package restartcheck needs to know.
 func (a *agent) restartNode() restartcheck.Node {

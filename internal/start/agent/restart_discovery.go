@@ -42,7 +42,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	finding := a.compare(n, lookup)
-	if finding.Discovered == decision.DiscoveredOther {
+	if finding.Discovered == decision.DiscoveredAsOther {
 		return a.awaitCorrection(ctx, n, source, finding)
 	}
 	a.accept(finding)
@@ -53,7 +53,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 // ends the conflict. If the directory changes meanwhile, discovery stays unasked.
 func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source discovery.Provider, finding restartcheck.Finding) error {
 	final := time.Now().Add(max(finding.Conflict.Lasts, peerset.MinRecheck))
-	for finding.Discovered == decision.DiscoveredOther {
+	for finding.Discovered == decision.DiscoveredAsOther {
 		a.restart.Mismatch = finding.Mismatch
 		a.warnOfAll(finding.Warnings)
 		pause, again := finding.Conflict.Pause(time.Until(final))
@@ -108,7 +108,7 @@ func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restart
 		omitted = n.Mismatch
 	}
 	finding := restartcheck.Compare(n, lookup, running, omitted)
-	if finding.Discovered != decision.DiscoveredOther {
+	if finding.Discovered != decision.DiscoveredAsOther {
 		return finding
 	}
 	if renamed, ok := restartcheck.Renamed(a.limit.unlimited, n, lookup, a.finder().HostAddrs); ok {

@@ -23,7 +23,7 @@ import (
 
 // reportForecast logs at a restart what a loss of disks would lead to, and warns of the risks.
 func (a *agent) reportForecast() *forecast.Forecast {
-	if a.seeded || a.rule != decision.RuleKeep || a.recovers() {
+	if a.seeded || a.rule != decision.RuleKeepData || a.recovers() {
 		return nil
 	}
 	answer := a.restart.answer
@@ -59,7 +59,7 @@ func (c *Config) forecast(
 		Stored: storedMembers(state), Self: *state.Self, RequireMark: c.RequireMark,
 		Snapshot: restore.Recorded{Members: state.Members, Removed: len(state.Removed), Version: state.ClusterVersion},
 		Policy: decision.Policy{
-			AskNobody: c.Quorum == QuorumNone, Without: c.Without, Existing: c.Etcd.InitialClusterState == "existing",
+			NoBarrier: c.Quorum == QuorumNone, Without: c.Without, StateExisting: c.Etcd.InitialClusterState == "existing",
 			IfRunning: c.IfRunning, FromInitialCluster: c.Discovery.FromInitialCluster(),
 		},
 		Size: c.listSettings().Size,

@@ -41,7 +41,7 @@ func (r *peerRound) record(result verdict.Result, now time.Duration) {
 	case result.Verdict == verdict.Removed && (proven || result.Proof == verdict.Proven):
 		result.Proof = verdict.Proven
 		r.proof = result
-		r.proof.Quorum = false
+		r.proof.WitnessesAreQuorum = false
 	case proven && !refuses:
 		result = r.proof
 	}
@@ -56,7 +56,7 @@ func (r *restartState) peersVerdict(state *seed.State) decision.Restart {
 	case r.roundTime == 0:
 		return decision.Restart{}
 	case round.of != state, round.stale:
-		return decision.Restart{Due: true}
+		return decision.Restart{MustAskPeers: true}
 	}
 	return decision.Restart{Verdict: round.result.Verdict, Rejoin: round.rejoin}
 }

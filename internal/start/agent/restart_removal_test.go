@@ -14,7 +14,7 @@ import (
 
 func TestGraceCountsFromFirstProof(t *testing.T) {
 	t.Parallel()
-	proven := verdict.Result{Verdict: verdict.Removed, Proof: verdict.Proven, Quorum: true}
+	proven := verdict.Result{Verdict: verdict.Removed, Proof: verdict.Proven, WitnessesAreQuorum: true}
 	var round peerRound
 	for minute, result := range []verdict.Result{{Verdict: verdict.Removed}, proven, {}, {Verdict: verdict.Duplicate}, {}, proven} {
 		round.record(result, time.Duration(minute)*time.Minute)

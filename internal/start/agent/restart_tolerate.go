@@ -34,7 +34,7 @@ func (a *agent) enforceRefusals(ctx context.Context, loop func() error) error {
 	a.warnOf(restartcheck.Failure("the restart check has failed", err))
 
 	in := a.input(true)
-	in.Asked = true
+	in.PeersAsked = true
 	in.Restart = decision.Restart{}
 	if a.restart.round.of == a.state {
 		in.Restart.Verdict = a.restart.round.result.Verdict
@@ -42,7 +42,7 @@ func (a *agent) enforceRefusals(ctx context.Context, loop func() error) error {
 	if in.Discovered == decision.DiscoveredUnasked {
 		in.Discovered = decision.DiscoveredNothing
 		if restartcheck.MayStop(a.restart.Mismatch) { // an earlier answer has named another member
-			in.Discovered = decision.DiscoveredOther
+			in.Discovered = decision.DiscoveredAsOther
 		}
 	}
 	out := a.decide(in)

@@ -90,7 +90,7 @@ func TestBootWaitOutlastsTheTimeout(t *testing.T) {
 func TestOnlyTheBootWaitExtendsTheTimeout(t *testing.T) {
 	t.Parallel()
 	waits := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleJustBooted}
-	other := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleWait}
+	other := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleWaitForPeers}
 	var w bootWait
 	var extension time.Duration
 	now := time.Now()

@@ -76,7 +76,7 @@ func (a *agent) result() (*Result, error) {
 	}
 	self := a.state.Self
 	initialCluster := ""
-	if a.rule == decision.RuleAdded {
+	if a.rule == decision.RuleAddedByHand {
 		self = &a.plan.Self
 		initialCluster = addedResult(r, &a.view, &a.plan.Self)
 		r.Action = cmp.Or(a.dryRun.action, LeftEmpty)
@@ -84,7 +84,7 @@ func (a *agent) result() (*Result, error) {
 	}
 	if !a.dry {
 		a.reportRestored()
-		if a.disk == decision.DiskOurs && !a.seeded && len(a.Without) > 0 {
+		if a.disk == decision.DiskMemberData && !a.seeded && len(a.Without) > 0 {
 			a.warnOf(exit.Message{
 				Msg:     "--without is only for the first start",
 				Details: []string{"if other disks are lost, it could start a new, empty cluster without the disk that has the data"},
@@ -102,7 +102,7 @@ func (a *agent) result() (*Result, error) {
 				a.warn("the staged copy of the snapshot stays: " + err.Error())
 			}
 		}
-		if a.rule == decision.RuleAdded && a.state.Unused != "" {
+		if a.rule == decision.RuleAddedByHand && a.state.Unused != "" {
 			if err := seed.MoveUnusedAside(a.spec(*a.found), a.Log); err != nil {
 				return r, err
 			}
@@ -114,7 +114,7 @@ func (a *agent) result() (*Result, error) {
 		if a.state.Pristine && !a.isJoiner() {
 			a.handoff().SkipCorruptCheck(&r.Handoff)
 		}
-		if a.rule == decision.RuleAdded && a.computesSameIDs(r) && !a.expectsCluster(a.state) {
+		if a.rule == decision.RuleAddedByHand && a.computesSameIDs(r) && !a.expectsCluster(a.state) {
 			// Stock members have computed their cluster from the same list. It cannot be joined before it has a leader.
 			r.Handoff.InitialCluster = a.Etcd.InitialCluster
 			r.Handoff.Bootstraps = true
@@ -182,7 +182,7 @@ func (a *agent) outcome() *Result {
 // writeHandoff writes the settings that etcd still needs, from the members bucket. Before
 // that, it removes the pending marker of a directory on which an etcd has run.
 func (a *agent) writeHandoff(r *Result) error {
-	if a.disk == decision.DiskUsed {
+	if a.disk == decision.DiskUsedWhilePending {
 		a.warnOf(exit.Message{
 			Msg:   a.state.DataDir + " was not released, but an etcd has run on it, so it is kept",
 			Hints: []string{"check that etcd starts only after etcdinit has finished"},

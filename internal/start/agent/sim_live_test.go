@@ -408,7 +408,7 @@ func (w *live) round(i int8) (err error) {
 			a.view, a.asked = w.see(i, a), true
 		}
 		in := a.input(false)
-		in.Unmarked = w.marks && !w.rules.mountsLate && h.base != h.real && h.at == h.base
+		in.NoVolumeMarker = w.marks && !w.rules.mountsLate && h.base != h.real && h.at == h.base
 		out := w.decide(&in)
 		h.last = out.Rule
 		w.before(i)

@@ -52,7 +52,7 @@ func (w *waitState) noteStep(out decision.Outcome, joins bool) {
 	if out.Step != decision.StepWait && out.Step != decision.StepAskPeers {
 		w.reported.forget()
 	}
-	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.Writes() {
+	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.AdvancesSeed() {
 		w.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && joins)
 	}
 }
@@ -145,7 +145,7 @@ func (a *agent) await(ctx context.Context, out decision.Outcome) error {
 // wait reports what is missing. It then pauses until a peer or discovery reports a change, or for a
 // time that grows with each call.
 func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
-	membersMissing := out.Rule == decision.RuleWait && a.disk == decision.DiskEmpty
+	membersMissing := out.Rule == decision.RuleWaitForPeers && a.disk == decision.DiskEmpty
 	restoresDiffer := a.Restore != nil && restore.PeersDiffer(&a.view)
 	if membersMissing && !restoresDiffer {
 		a.waits.pause = min(max(4*a.waits.pause, minPause), longPause)

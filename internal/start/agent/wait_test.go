@@ -223,7 +223,7 @@ func TestInterrupted(t *testing.T) {
 		a.plan, a.state = n.plan(t), n.state(t)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(interrupt())
-		err := a.seedAlone(ctx, decision.Outcome{Rule: decision.RuleAlone})
+		err := a.seedAlone(ctx, decision.Outcome{Rule: decision.RuleSeedAlone})
 		if exit.Of(err) != exit.Interrupted || !strings.HasSuffix(err.Error(), "Nothing was written.") {
 			t.Errorf("got %v", err)
 		}
@@ -344,7 +344,7 @@ func TestPauseEnds(t *testing.T) {
 	for disk, most := range map[decision.Disk]time.Duration{decision.DiskEmpty: longPause, decision.DiskPrepared: maxPause} {
 		a.disk, a.waits.pause = disk, longPause
 		a.watcher.Moved <- struct{}{}
-		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWait}); err != nil || told.Next < most || told.Next > 2*most {
+		if err := a.wait(t.Context(), decision.Outcome{Rule: decision.RuleWaitForPeers}); err != nil || told.Next < most || told.Next > 2*most {
 			t.Errorf("%v, %s: a pause of %v, want at least %v", err, disk, told.Next, most)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 // announcement is what a request reports about its sender: its identity, its state and a short hash of
 // its proposal. The receiver does not trust it, and uses it only as a reason to probe the sender.
 type announcement struct {
-	id     string
-	nonce  string
-	state  State
-	key    string
-	digest string // of its plan; it is sent in planHeader
+	id          string
+	nonce       string
+	state       State
+	proposalKey string
+	planDigest  string // of its plan; it is sent in planHeader
 }
 
 func (c announcement) String() string {
-	return strings.Join([]string{c.id, c.nonce, string(c.state), c.key}, " ")
+	return strings.Join([]string{c.id, c.nonce, string(c.state), c.proposalKey}, " ")
 }
 
 func parseAnnouncement(s string) (announcement, bool) {
@@ -25,23 +25,23 @@ func parseAnnouncement(s string) (announcement, bool) {
 	if len(s) > maxText || len(f) != 4 || !validID(f[0]) {
 		return announcement{}, false
 	}
-	return announcement{id: f[0], nonce: f[1], state: State(f[2]), key: f[3]}, true
+	return announcement{id: f[0], nonce: f[1], state: State(f[2]), proposalKey: f[3]}, true
 }
 
 // announcement is what this agent reports about itself in a request. An agent that does not answer
 // reports nothing, because the peer would probe it in vain.
 func (b *Barrier) announcement() announcement {
 	m := &b.machine
-	c := announcement{id: m.Plan.Self, nonce: m.Nonce, state: m.State, key: key(m.proposal()), digest: m.Plan.Digest}
+	c := announcement{id: m.Plan.Self, nonce: m.Nonce, state: m.State, proposalKey: proposalKey(m.proposal()), planDigest: m.Plan.Digest}
 	if b.server == nil {
 		c.id = ""
 	}
 	return c
 }
 
-// key is a short hash of a proposal, so that a peer can tell a new proposal from the one that
+// proposalKey is a short hash of a proposal, so that a peer can tell a new proposal from the one that
 // it knows.
-func key(p []ProposalEntry) string {
+func proposalKey(p []ProposalEntry) string {
 	if p == nil {
 		return "-"
 	}
@@ -49,5 +49,5 @@ func key(p []ProposalEntry) string {
 	for _, s := range p {
 		fmt.Fprintf(h, "%s %s %s\n", s.Member, s.Disk, s.Nonce)
 	}
-	return text(h.Sum64())
+	return formatID(h.Sum64())
 }

@@ -14,14 +14,14 @@ type refusal struct {
 	at     time.Duration
 }
 
-// refuse records a request whose certificate etcd would refuse.
-func (b *Barrier) refuse(c announcement, known bool, r refusal) {
+// recordRefusal records a request whose certificate etcd would refuse.
+func (b *Barrier) recordRefusal(c announcement, known bool, r refusal) {
 	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.reason))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if known && b.isPeer(c.id) {
 		r.at = b.clock()
-		b.refused[c.id] = r
+		b.refusals[c.id] = r
 	}
 }
 
@@ -32,26 +32,26 @@ func (b *Barrier) isPeer(id string) bool {
 
 // answer tells a peer the state of this agent, and remembers the request.
 func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()) {
-	b.acting <- struct{}{}
-	defer func() { <-b.acting }()
+	b.stepLock <- struct{}{}
+	defer func() { <-b.stepLock }()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.suspended || b.joining {
+	if b.answersSuspended || b.joining {
 		return nil, nil
 	}
-	if !b.unchanged() {
-		b.suspended = true
+	if !b.dirUnchanged() {
+		b.answersSuspended = true
 		signal(b.wake)
 		return nil, nil
 	}
 	known = known && b.isPeer(c.id)
 	if known {
-		b.announced[c.id] = c
+		b.announcements[c.id] = c
 		b.lastRequest[c.id] = b.clock()
 		if _, seen := b.firstRequest[c.id]; !seen {
 			b.firstRequest[c.id] = b.clock()
 		}
-		delete(b.refused, c.id)
+		delete(b.refusals, c.id)
 		b.wakeIfUseful()
 	}
 	a := b.machine.Answer()
@@ -62,9 +62,9 @@ func (b *Barrier) answer(c announcement, known bool) (reply *Answer, sent func()
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.answered[c.id] = true
+		b.answeredPeers[c.id] = true
 		if committed {
-			b.informed[c.id] = true
+			b.informedPeers[c.id] = true
 			signal(b.peerInformed)
 		}
 	}

@@ -34,9 +34,9 @@ type Config struct {
 	// Snapshot opens the snapshot for the other members; nil if this node has none for them.
 	// An error reports that it is not ready yet.
 	Snapshot func() (*os.File, error)
-	// Unchanged reports whether the directory is unchanged since the last step. It is called
+	// DirUnchanged reports whether the directory is unchanged since the last step. It is called
 	// before each answer; once it returns false, peers get no answer until the next step.
-	Unchanged func() bool
+	DirUnchanged func() bool
 	// Clock is the time since boot, including the time that the machine slept.
 	Clock func() time.Duration
 	Log   *zap.Logger
@@ -44,31 +44,31 @@ type Config struct {
 
 // Barrier is one agent's end of the barrier. Its methods are called from one goroutine.
 type Barrier struct {
-	prober    prober
-	server    *server
-	log       *zap.Logger
-	unchanged func() bool
-	clock     func() time.Duration
-	wake      chan struct{}
-	wakeLimit *rate.Limiter // limits how often unknown clients can make this agent start a round
+	prober       prober
+	server       *server
+	log          *zap.Logger
+	dirUnchanged func() bool
+	clock        func() time.Duration
+	wake         chan struct{}
+	wakeLimit    *rate.Limiter // limits how often unknown clients can make this agent start a round
 
-	acting chan struct{} // full while the directory changes: peers then wait for the new state
+	stepLock chan struct{} // full while the directory changes: peers then wait for the new state
 
-	mu           sync.Mutex
-	machine      Machine
-	suspended    bool // the directory has changed: peers get no answer about it
-	joining      bool // see Config.Joining
-	raftClients  raftClients
-	announced    map[string]announcement  // the announcements since the last round began
-	lastRequest  map[string]time.Duration // when each peer last sent a request
-	firstRequest map[string]time.Duration // each peer's first request since it last answered
-	refused      map[string]refusal       // the requests with a certificate that etcd would refuse
-	began        time.Duration            // when the last round began
-	probedSelf   time.Duration            // when a round last asked at this member's own URL
-	probing      bool                     // a round is running, so nobody needs to wake the agent
-	informed     map[string]bool          // the peers that know that this agent is committed, or are released
-	answered     map[string]bool          // the peers that ever got an answer
-	peerInformed chan struct{}
+	mu               sync.Mutex
+	machine          Machine
+	answersSuspended bool // the directory has changed: peers get no answer about it
+	joining          bool // see Config.Joining
+	raftClients      raftClients
+	announcements    map[string]announcement  // the announcements since the last round began
+	lastRequest      map[string]time.Duration // when each peer last sent a request
+	firstRequest     map[string]time.Duration // each peer's first request since it last answered
+	refusals         map[string]refusal       // the requests with a certificate that etcd would refuse
+	roundBegan       time.Duration            // when the last round began
+	selfProbedAt     time.Duration            // when a round last asked at this member's own URL
+	probing          bool                     // a round is running, so nobody needs to wake the agent
+	informedPeers    map[string]bool          // the peers that know that this agent is committed, or are released
+	answeredPeers    map[string]bool          // the peers that ever got an answer
+	peerInformed     chan struct{}
 }
 
 // New makes a Barrier that only probes, for read-only commands. They may run a single round, so
@@ -80,13 +80,13 @@ func New(cfg Config) (*Barrier, error) {
 	}
 	b := &Barrier{
 		prober: prober{client: client{checker: m, dial: cfg.Dial}, selfWait: RoundTime},
-		log:    cfg.Log, unchanged: cfg.Unchanged, clock: cfg.Clock,
-		acting: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
+		log:    cfg.Log, dirUnchanged: cfg.DirUnchanged, clock: cfg.Clock,
+		stepLock: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
 		joining: cfg.Joining, raftClients: make(raftClients),
-		announced: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
+		announcements: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
 		firstRequest: make(map[string]time.Duration),
-		refused:      make(map[string]refusal), informed: make(map[string]bool),
-		answered: make(map[string]bool), peerInformed: make(chan struct{}, 1),
+		refusals:     make(map[string]refusal), informedPeers: make(map[string]bool),
+		answeredPeers: make(map[string]bool), peerInformed: make(chan struct{}, 1),
 	}
 	for _, c := range cfg.Callers {
 		b.raftClients[[3]string{c.From, c.To, c.Cluster}] = c
@@ -94,8 +94,8 @@ func New(cfg Config) (*Barrier, error) {
 	if b.prober.dial == nil {
 		b.prober.dial = (&net.Dialer{}).DialContext
 	}
-	if b.unchanged == nil {
-		b.unchanged = func() bool { return true }
+	if b.dirUnchanged == nil {
+		b.dirUnchanged = func() bool { return true }
 	}
 	if b.clock == nil {
 		began := time.Now()
@@ -122,7 +122,7 @@ func Open(ctx context.Context, cfg Config) (*Barrier, error) {
 	if cfg.Bind == nil {
 		cfg.Bind = (&net.ListenConfig{}).Listen
 	}
-	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.checker, cfg.Snapshot, b.answer, b.refuse, b.raft, b.log)
+	b.server, err = serve(ctx, cfg.Listen, cfg.Bind, b.prober.checker, cfg.Snapshot, b.answer, b.recordRefusal, b.recordRaftRequest, b.log)
 	if err != nil {
 		return nil, err
 	}
@@ -134,42 +134,42 @@ func (b *Barrier) Round(ctx context.Context) View {
 	b.mu.Lock()
 	plan := b.machine.Plan
 	c := b.announcement()
-	clear(b.announced) // the round's answers replace them
+	clear(b.announcements) // the round's answers replace them
 	select {
 	case <-b.wake: // this round covers a pending wake-up
 	default:
 	}
-	b.began = b.clock()
+	b.roundBegan = b.clock()
 	b.probing = true
 	var own *ProbeResult
 	interval := selfProbeInterval
 	if b.prober.missedSelf {
 		interval = selfRetryInterval
 	}
-	if !b.machine.ProbesSelf() && b.began-b.probedSelf < interval {
-		last := b.machine.self
+	if !b.machine.ProbesSelf() && b.roundBegan-b.selfProbedAt < interval {
+		last := b.machine.selfProbe
 		own = &last
 	} else {
-		b.probedSelf = b.began
+		b.selfProbedAt = b.roundBegan
 	}
 	b.mu.Unlock()
 	r := b.prober.round(ctx, plan, c, own)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.probing = false
-	r.Took = b.clock() - b.began
+	r.Took = b.clock() - b.roundBegan
 	if plan.Digest == b.machine.Plan.Digest {
 		b.machine = b.machine.Observe(r, b.clock())
 	}
 	proposal := b.machine.proposal()
-	newProposal := proposal != nil && key(proposal) != c.key
-	if b.suspended || (newProposal && b.wakeLimit.Allow()) {
+	newProposal := proposal != nil && proposalKey(proposal) != c.proposalKey
+	if b.answersSuspended || (newProposal && b.wakeLimit.Allow()) {
 		signal(b.wake) // the peers learn of a new proposal only by the next round
 	}
 	b.wakeIfUseful()
 	for _, s := range r.Peers {
 		if s.Answer.State == Released {
-			b.informed[s.Peer] = true // a released peer needs nothing from this agent
+			b.informedPeers[s.Peer] = true // a released peer needs nothing from this agent
 		}
 		if s.Kind != NoAnswer {
 			delete(b.firstRequest, s.Peer)
@@ -192,14 +192,14 @@ func (b *Barrier) view() View {
 		id := p.Member.ID
 		last, requested := b.lastRequest[id]
 		p.Contacted = requested && b.clock()-last < contactWindow
-		p.Answered = b.answered[id]
-		if r, ok := b.refused[id]; ok && b.clock()-r.at < contactWindow {
-			p.Refused = r.reason
-			p.RefusedCause = r.cause
+		p.GotAnswer = b.answeredPeers[id]
+		if r, ok := b.refusals[id]; ok && b.clock()-r.at < contactWindow {
+			p.RefusalReason = r.reason
+			p.RefusalCause = r.cause
 			p.Contacted = true
 		}
 		first, unanswered := b.firstRequest[id]
-		probedSince := unanswered && first < b.began
+		probedSince := unanswered && first < b.roundBegan
 		p.OneWay = p.Status == Unreachable && requested && b.clock()-last < oneWayWindow && probedSince
 	}
 	return v
@@ -221,38 +221,38 @@ func (b *Barrier) SetRestore(r Restore) {
 
 // Replan sets another plan. It must not be called after the disk is committed.
 func (b *Barrier) Replan(p Plan) {
-	b.step(func(m Machine) Machine { return m.Replan(p) })
+	b.updateMachine(func(m Machine) Machine { return m.Replan(p) })
 }
 
 // Prepared tells peers that the disk has an ID. Call it after that is durable.
 func (b *Barrier) Prepared(disk roster.DiskID) {
-	b.step(func(m Machine) Machine { return m.Prepare(disk) })
+	b.updateMachine(func(m Machine) Machine { return m.Prepare(disk) })
 }
 
 // Committed tells peers that the disk is committed. Call it after that is durable.
 func (b *Barrier) Committed(r roster.Roster) {
-	b.step(func(m Machine) Machine { return m.Commit(r) })
+	b.updateMachine(func(m Machine) Machine { return m.Commit(r) })
 }
 
 // Released tells peers that etcd may start. Call it when that is durable. The next round is the
 // last one, so it waits longer for this member's own URL.
 func (b *Barrier) Released() {
 	b.prober.selfWait = max(b.prober.selfWait, selfWaitLong)
-	b.step(Machine.Release)
+	b.updateMachine(Machine.Release)
 }
 
-func (b *Barrier) step(next func(Machine) Machine) {
+func (b *Barrier) updateMachine(next func(Machine) Machine) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine = next(b.machine)
-	b.suspended = false
+	b.answersSuspended = false
 }
 
-// Act runs a step that changes the directory. Peers that ask meanwhile are answered afterwards, with
+// RunStep runs a step that changes the directory. Peers that ask meanwhile are answered afterwards, with
 // the new state.
-func (b *Barrier) Act(step func() error) error {
-	b.acting <- struct{}{}
-	defer func() { <-b.acting }()
+func (b *Barrier) RunStep(step func() error) error {
+	b.stepLock <- struct{}{}
+	defer func() { <-b.stepLock }()
 	return step()
 }
 
@@ -276,7 +276,7 @@ func (b *Barrier) Redial() {
 	b.prober.reset()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.probedSelf = -selfProbeInterval
+	b.selfProbedAt = -selfProbeInterval
 }
 
 // Close stops answering and frees the listen addresses.
@@ -286,7 +286,7 @@ func (b *Barrier) Close() error {
 		return nil
 	}
 	b.mu.Lock()
-	b.suspended = true // a request that is still in progress gets no answer
+	b.answersSuspended = true // a request that is still in progress gets no answer
 	b.mu.Unlock()
 	err := b.server.close()
 	if errors.Is(err, net.ErrClosed) {

@@ -93,7 +93,7 @@ func TestBarrierBootstrap(t *testing.T) {
 				t.Errorf("%s is not bound", v.Peers[i].Member.Name)
 			}
 		}
-		if v.ClusterID != text(v.Roster.ClusterID("d")) {
+		if v.ClusterID != formatID(v.Roster.ClusterID("d")) {
 			t.Errorf("cluster ID %s", v.ClusterID)
 		}
 	}
@@ -108,7 +108,7 @@ func TestLargestPlan(t *testing.T) {
 		all = append(all, startAt(t, urls, i, peertls.Config{}))
 	}
 	for _, b := range all[1:] {
-		if s := b.prober.member(t.Context(), all[0].machine.Plan.Me(), announcementOf(b), time.Minute); s.Kind != Agent {
+		if s := b.prober.askMember(t.Context(), all[0].machine.Plan.Me(), announcementOf(b), time.Minute); s.Kind != Agent {
 			t.Fatalf("%s gets no answer: %s", b.machine.Plan.Self, s.Detail)
 		}
 	}
@@ -130,7 +130,8 @@ func TestMembersLeftOut(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	a, b := startAt(t, urls, 0, peertls.Config{}), startAt(t, urls, 1, peertls.Config{})
 	for digest, want := range map[string]int{"d": 0, "another": 2, "": 2} {
-		if s := a.prober.ask(t.Context(), "a1", urls[1], announcement{digest: digest}, 0); s.Kind != Agent || len(s.Answer.Members) != want {
+		s := a.prober.askURL(t.Context(), "a1", urls[1], announcement{planDigest: digest}, 0)
+		if s.Kind != Agent || len(s.Answer.Members) != want {
 			t.Errorf("plan %q: %+v", digest, s)
 		}
 	}
@@ -373,12 +374,13 @@ func TestBarrierUnknownMember(t *testing.T) {
 	a := startAt(t, urls, 0, peertls.Config{})
 	a.Round(t.Context())
 	for _, id := range []string{"beef", a.machine.Plan.Self} {
-		if answer, _ := a.answer(announcement{id: id, nonce: "n", state: Released, key: "-"}, true); answer == nil || answer.State != Waiting {
+		answer, _ := a.answer(announcement{id: id, nonce: "n", state: Released, proposalKey: "-"}, true)
+		if answer == nil || answer.State != Waiting {
 			t.Errorf("%s gets no answer", id)
 		}
 	}
-	if woken(a) || len(a.announced)+len(a.lastRequest) > 0 {
-		t.Errorf("a stranger counts: %v", a.announced)
+	if woken(a) || len(a.announcements)+len(a.lastRequest) > 0 {
+		t.Errorf("a stranger counts: %v", a.announcements)
 	}
 }
 
@@ -543,7 +545,7 @@ func TestBarrierWakes(t *testing.T) {
 	a := startAt(t, freeURLs(t, "http", 2), 0, peertls.Config{})
 	taken, start := 0, time.Now()
 	for i := range 1000 {
-		a.answer(announcement{id: "a1", nonce: strconv.Itoa(i), state: Waiting, key: "-"}, true)
+		a.answer(announcement{id: "a1", nonce: strconv.Itoa(i), state: Waiting, proposalKey: "-"}, true)
 		if woken(a) {
 			taken++
 		}
@@ -559,7 +561,7 @@ func TestLevels(t *testing.T) {
 		state State
 		key   string
 	}{{"", "-"}, {Waiting, "-"}, {Prepared, "-"}, {Prepared, "1f"}, {Committed, "-"}, {Released, "-"}} {
-		if got := level(l.state, l.key); got != i {
+		if got := progressLevel(l.state, l.key); got != i {
 			t.Errorf("level of %q with the proposal %s: %d, want %d", l.state, l.key, got, i)
 		}
 	}
@@ -568,7 +570,7 @@ func TestLevels(t *testing.T) {
 		t.Fatal(err)
 	}
 	agent := func(s State, proposal ...ProposalEntry) peerState {
-		return peerState{last: ProbeResult{Kind: Agent, key: key(proposal), Answer: Answer{State: s, Proposal: proposal}}}
+		return peerState{lastProbe: ProbeResult{Kind: Agent, proposalKey: proposalKey(proposal), Answer: Answer{State: s, Proposal: proposal}}}
 	}
 	for _, tt := range []struct {
 		name string
@@ -576,13 +578,13 @@ func TestLevels(t *testing.T) {
 		want int
 	}{
 		{"silent", peerState{}, 0},
-		{"garbage", peerState{last: ProbeResult{Kind: Garbage}}, 0},
+		{"garbage", peerState{lastProbe: ProbeResult{Kind: Garbage}}, 0},
 		{"waiting", agent(Waiting), 1},
 		{"prepared", agent(Prepared), 2},
 		{"with a proposal", agent(Prepared, ProposalEntry{}), 3},
 		{"committed", agent(Committed), 4},
 		{"released", agent(Released), 5},
-		{"an etcd", peerState{last: ProbeResult{Kind: Etcd}}, 5},
+		{"an etcd", peerState{lastProbe: ProbeResult{Kind: Etcd}}, 5},
 		{"bound, and silent now", peerState{committed: true}, 5},
 		{"left out", peerState{member: Member{Name: "gone"}}, 5},
 	} {
@@ -595,7 +597,7 @@ func TestLevels(t *testing.T) {
 // TestKey: a request distinguishes two proposals by every part of them.
 func TestKey(t *testing.T) {
 	base := []ProposalEntry{{roster.Seat{Member: "a0", Disk: diskAt("a0")}, "n0"}, {roster.Seat{Member: "a1", Disk: diskAt("a1")}, "n1"}}
-	keys := map[string]bool{key(nil): true, key(base): true, key(base[:1]): true}
+	keys := map[string]bool{proposalKey(nil): true, proposalKey(base): true, proposalKey(base[:1]): true}
 	for _, change := range []func(*ProposalEntry){
 		func(s *ProposalEntry) { s.Member = "a2" },
 		func(s *ProposalEntry) { s.Disk = diskAt("a2") },
@@ -603,12 +605,13 @@ func TestKey(t *testing.T) {
 	} {
 		p := slices.Clone(base)
 		change(&p[1])
-		keys[key(p)] = true
+		keys[proposalKey(p)] = true
 	}
 	if len(keys) != 6 || !keys["-"] {
 		t.Errorf("not six keys: %v", keys)
 	}
-	if c, ok := parseAnnouncement(announcement{id: "a1", nonce: "n", state: Prepared, key: key(base)}.String()); !ok || c.key != key(base) {
+	c, ok := parseAnnouncement(announcement{id: "a1", nonce: "n", state: Prepared, proposalKey: proposalKey(base)}.String())
+	if !ok || c.proposalKey != proposalKey(base) {
 		t.Errorf("a call does not survive: %v", c)
 	}
 }
@@ -638,7 +641,7 @@ func TestBarrierAct(t *testing.T) {
 	a := startAt(t, urls, 0, peertls.Config{})
 	answered := make(chan string, 1)
 	failed := errors.New("the step's own error")
-	err := a.Act(func() error {
+	err := a.RunStep(func() error {
 		go func() {
 			_, body := ask(t, urls[0])
 			answered <- body
@@ -670,7 +673,10 @@ func TestDirectoryChanged(t *testing.T) {
 	urls := freeURLs(t, "http", 2)
 	var changed atomic.Bool
 	a := openAt(t,
-		Config{Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]}, Unchanged: func() bool { return !changed.Load() }})
+		Config{
+			Start: Start{Plan: planAt(urls, 0), State: Waiting}, Listen: []string{urls[0]},
+			DirUnchanged: func() bool { return !changed.Load() },
+		})
 	if status, _ := ask(t, urls[0]); status != http.StatusOK || woken(a) {
 		t.Fatalf("status %d while nothing has changed", status)
 	}
@@ -912,7 +918,8 @@ func TestUnexpectedResponses(t *testing.T) {
 	member := func(id string) string {
 		r := rosterAt(plan)
 		a := Answer{
-			Format: Format, Digest: "d", MemberID: id, Nonce: "n", State: Committed, Disk: r.Disk(id), ClusterID: text(r.ClusterID("d")), Roster: r,
+			Format: Format, Digest: "d", MemberID: id, Nonce: "n", State: Committed, Disk: r.Disk(id),
+			ClusterID: formatID(r.ClusterID("d")), Roster: r,
 		}
 		data, err := json.Marshal(a)
 		if err != nil {

@@ -25,7 +25,7 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	}
 	l, err := listen(ctx, "tcp", u.Addr())
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &ListenError{Addr: u.Addr(), By: identifyListener(ctx, u, m), Err: err}
+		return nil, &ListenError{Addr: u.Addr(), UsedBy: identifyListener(ctx, u, m), Err: err}
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return nil, &ListenError{Addr: u.Addr(), Err: err}
@@ -40,23 +40,23 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 // this host does not have it yet. Both conditions can end by themselves.
 type ListenError struct {
 	Addr string
-	// By names that process, if it is known.
-	By ProbeResult
+	// UsedBy names that process, if it is known.
+	UsedBy ProbeResult
 	// Err is the cause.
 	Err error
 }
 
 func (e *ListenError) Error() string {
-	switch e.By.Kind {
+	switch e.UsedBy.Kind {
 	case Etcd:
 		return fmt.Sprintf("etcd already runs here: the listen address %s belongs to an etcd %s of cluster %s",
-			e.Addr, e.By.Version, e.By.ClusterID)
+			e.Addr, e.UsedBy.Version, e.UsedBy.ClusterID)
 	case Agent:
 		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)",
-			e.Addr, e.By.Answer.MemberID, e.By.Answer.State)
+			e.Addr, e.UsedBy.Answer.MemberID, e.UsedBy.Answer.State)
 	case NoAnswer, Garbage:
 	}
-	if e.Absent() {
+	if e.AddressAbsent() {
 		return "the listen address " + e.Addr + " is on no interface of this host yet (ip address lists them)"
 	}
 	return "the listen address " + e.Addr + " is in use by another program (ss -ltnp shows which)"
@@ -64,9 +64,9 @@ func (e *ListenError) Error() string {
 
 func (e *ListenError) Unwrap() error { return e.Err }
 
-// Absent reports whether this host does not have the address: an interface that comes up late,
+// AddressAbsent reports whether this host does not have the address: an interface that comes up late,
 // or a virtual address that another host still has.
-func (e *ListenError) Absent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
+func (e *ListenError) AddressAbsent() bool { return errors.Is(e.Err, syscall.EADDRNOTAVAIL) }
 
 // identifyListener finds out which kind of process listens at an address that could not be bound.
 func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) ProbeResult {
@@ -78,5 +78,5 @@ func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) Pr
 	p := &prober{client: client{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}}
 	ctx, cancel := context.WithTimeout(ctx, RoundTime)
 	defer cancel()
-	return p.ask(ctx, "", u.String(), announcement{}, 0)
+	return p.askURL(ctx, "", u.String(), announcement{}, 0)
 }

@@ -97,12 +97,12 @@ func TestRefusals(t *testing.T) {
 					!strings.Contains(mine.Last.Detail, tt.seen)) {
 				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.Last.Detail)
 			}
-			if tt.informed == "" && (theirs.Last.Trust == RefusesMine || again.Refused != "") {
-				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.Refused)
+			if tt.informed == "" && (theirs.Last.Trust == RefusesOwnCert || again.RefusalReason != "") {
+				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.RefusalReason)
 			}
-			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesMine || !strings.Contains(theirs.Last.Detail,
-				tt.informed) || !strings.Contains(again.Refused, tt.informed)) {
-				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.Last.Detail, again.Refused)
+			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesOwnCert || !strings.Contains(theirs.Last.Detail,
+				tt.informed) || !strings.Contains(again.RefusalReason, tt.informed)) {
+				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.Last.Detail, again.RefusalReason)
 			}
 		})
 	}
@@ -172,7 +172,7 @@ func TestFilesWin(t *testing.T) {
 	urls := freeURLs(t, "https", 2)
 	me := startAt(t, urls, 0, both)
 	startAt(t, urls, 1, elsewhere)
-	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.Certs,
+	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.CertFindings,
 		func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
 		t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 	}
@@ -189,7 +189,7 @@ func TestCheckedOnce(t *testing.T) {
 	peer := startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
 	want := func(trust Trust) {
 		t.Helper()
-		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Status.Agrees() != (trust == Trusted) {
+		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Status.SamePlan() != (trust == Trusted) {
 			t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
 		}
 	}
@@ -199,6 +199,6 @@ func TestCheckedOnce(t *testing.T) {
 	}
 	want(Trusted)
 	peer.Redial()
-	want(RefusesMine)
-	want(RefusesMine)
+	want(RefusesOwnCert)
+	want(RefusesOwnCert)
 }

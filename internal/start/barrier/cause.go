@@ -38,10 +38,10 @@ type Trust int
 
 // The results of TLS with a peer.
 const (
-	Trusted     Trust = iota // TLS did not fail
-	BadCert                  // etcd on this node would refuse the peer's certificate
-	RefusesMine              // the peer refuses this node's certificate
-	NoCommonTLS              // the peer has no TLS version or cipher suite in common with this node
+	Trusted        Trust = iota // TLS did not fail
+	BadCert                     // etcd on this node would refuse the peer's certificate
+	RefusesOwnCert              // the peer refuses this node's certificate
+	NoCommonTLS                 // the peer has no TLS version or cipher suite in common with this node
 )
 
 // handshakeError wraps the error of a TLS handshake. crypto/tls has no type for most of them.
@@ -73,7 +73,7 @@ func (s *ProbeResult) fail(err error) {
 	case errors.As(err, &cert):
 		s.Trust = BadCert
 		s.Cause = causeOf(cert.Findings)
-		s.Certs = cert.Findings.Messages()
+		s.CertFindings = cert.Findings.Messages()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		s.Cause = CauseTimeout
 	case errors.As(err, &dns):
@@ -126,12 +126,12 @@ func classifyAlert(alert error) (Trust, Cause) {
 	}
 	switch tls.AlertError(number.Uint()) {
 	case alertCertificateExpired:
-		return RefusesMine, CauseExpired
+		return RefusesOwnCert, CauseExpired
 	case alertUnknownCA:
-		return RefusesMine, CauseUnknownAuthority
+		return RefusesOwnCert, CauseUnknownAuthority
 	case alertBadCertificate, alertUnsupportedCertificate, alertCertificateRevoked, alertCertificateUnknown,
 		alertAccessDenied, alertCertificateRequired:
-		return RefusesMine, CauseOther
+		return RefusesOwnCert, CauseOther
 	default:
 		return NoCommonTLS, CauseOther
 	}

@@ -68,7 +68,7 @@ func probeOnce(t *testing.T, url string, config peertls.Config) ProbeResult {
 	defer closeIt(t, b)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	return b.prober.ask(ctx, "a0", url, announcement{}, 0)
+	return b.prober.askURL(ctx, "a0", url, announcement{}, 0)
 }
 
 // rawServer passes each connection to handle and then closes it. It returns its address.
@@ -165,16 +165,16 @@ func TestCertificateCauses(t *testing.T) {
 			urls := freeURLs(t, "https", 2)
 			tt.bad.CAFile = ca.Path
 			a, b := startAt(t, urls, 0, good), startAt(t, urls, 1, tt.bad)
-			if s := b.Round(t.Context()).Peers[0].Last; s.Trust != RefusesMine || s.Cause != tt.reported {
+			if s := b.Round(t.Context()).Peers[0].Last; s.Trust != RefusesOwnCert || s.Cause != tt.reported {
 				t.Errorf("reported to the client: cause %d: %s", s.Cause, s.Detail)
 			}
-			if p := a.Round(t.Context()).Peers[0]; p.Last.Cause != tt.asServer || p.RefusedCause != tt.asClient {
-				t.Errorf("as a server: cause %d: %s; as a client: cause %d: %s", p.Last.Cause, p.Last.Detail, p.RefusedCause, p.Refused)
+			if p := a.Round(t.Context()).Peers[0]; p.Last.Cause != tt.asServer || p.RefusalCause != tt.asClient {
+				t.Errorf("as a server: cause %d: %s; as a client: cause %d: %s", p.Last.Cause, p.Last.Detail, p.RefusalCause, p.RefusalReason)
 			}
 			if tt.alert == CauseNone {
 				return
 			}
-			if s := probeOnce(t, alerting, tt.bad); s.Trust != RefusesMine || s.Cause != tt.alert {
+			if s := probeOnce(t, alerting, tt.bad); s.Trust != RefusesOwnCert || s.Cause != tt.alert {
 				t.Errorf("by an alert: cause %d, trust %d: %s", s.Cause, s.Trust, s.Detail)
 			}
 		})

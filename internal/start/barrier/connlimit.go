@@ -33,14 +33,14 @@ func (c *connLimit) leave(host string) {
 	}
 }
 
-// limited closes connections beyond the limit, so that one host with many open connections
+// limitedListener closes connections beyond the limit, so that one host with many open connections
 // does not keep the peers out.
-type limited struct {
+type limitedListener struct {
 	net.Listener
 	limit *connLimit
 }
 
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
@@ -48,18 +48,18 @@ func (l *limited) Accept() (net.Conn, error) {
 		}
 		host, _, err := net.SplitHostPort(c.RemoteAddr().String())
 		if err == nil && l.limit.enter(host) {
-			return &counted{Conn: c, leave: sync.OnceFunc(func() { l.limit.leave(host) })}, nil
+			return &countedConn{Conn: c, leave: sync.OnceFunc(func() { l.limit.leave(host) })}, nil
 		}
 		_ = c.Close() // nothing was sent
 	}
 }
 
-type counted struct {
+type countedConn struct {
 	net.Conn
 	leave func()
 }
 
-func (c *counted) Close() error {
+func (c *countedConn) Close() error {
 	c.leave()
 	return c.Conn.Close()
 }

@@ -12,8 +12,8 @@ import (
 // EtcdAnswer is what an etcd reports on its peer port. It is the zero value if no etcd has answered.
 type EtcdAnswer struct {
 	ProbeResult
-	Removed  bool // it knows that the asking member was removed
-	IsMember bool // it is the asking member itself
+	Removed        bool // it knows that the asking member was removed
+	IsAskingMember bool // it is the asking member itself
 }
 
 // MemberAt returns the listed member that has one of the peer URLs.
@@ -71,7 +71,7 @@ func (p *prober) askEtcd(ctx context.Context, raw string, q Question) EtcdAnswer
 	}
 	if resp, err := session.get(ctx, raftPath+"/stream/message/"+q.Member); err == nil {
 		a.Removed = resp.status == http.StatusGone
-		a.IsMember = resp.status == http.StatusNotFound && listed
+		a.IsAskingMember = resp.status == http.StatusNotFound && listed
 	}
 	return a
 }

@@ -38,7 +38,7 @@ func (b *Barrier) allInformed() (informed, unreachable bool) {
 	defer b.mu.Unlock()
 	informed = true
 	for _, p := range b.machine.View().Peers {
-		if b.informed[p.Member.ID] {
+		if b.informedPeers[p.Member.ID] {
 			continue
 		}
 		if p.Status == IsWaiting || p.Status == IsPrepared || p.Status == IsCommitted {

@@ -43,28 +43,28 @@ type Start struct {
 // I/O and has no clock.
 type Machine struct {
 	Start
-	fresh bool // there was a round since the last change of state or plan
-	peers []peerState
-	self  ProbeResult
-	// proposed is the last complete proposal. It identifies an etcd of that bootstrap after the agent
+	roundIsFresh bool // there was a round since the last change of state or plan
+	peers        []peerState
+	selfProbe    ProbeResult
+	// lastProposal is the last complete proposal. It identifies an etcd of that bootstrap after the agent
 	// beside it has exited.
-	proposed roster.Roster
+	lastProposal roster.Roster
 }
 
 type peerState struct {
-	member    Member
-	last      ProbeResult
-	committed bool
-	list      string        // what an etcd of this agent's cluster lists
-	since     time.Duration // when that list was first seen
-	stable    bool
+	member     Member
+	lastProbe  ProbeResult
+	committed  bool
+	listKey    string        // what an etcd of this agent's cluster lists
+	listSince  time.Duration // when that list was first seen
+	listStable bool
 }
 
 // NewMachine starts in the state of the disk.
 func NewMachine(s Start) Machine {
 	m := Machine{Start: s}
 	if s.Roster != nil {
-		m.ClusterID = text(s.Roster.ClusterID(s.Plan.Digest))
+		m.ClusterID = formatID(s.Roster.ClusterID(s.Plan.Digest))
 	}
 	return m.Replan(s.Plan)
 }
@@ -73,12 +73,12 @@ func NewMachine(s Start) Machine {
 // dropped.
 func (m Machine) Replan(plan Plan) Machine {
 	m.Plan = plan
-	m.fresh = false
-	m.self = ProbeResult{}
-	m.proposed = nil
+	m.roundIsFresh = false
+	m.selfProbe = ProbeResult{}
+	m.lastProposal = nil
 	m.peers = nil
 	for _, p := range plan.Others() {
-		m.peers = append(m.peers, peerState{member: p, last: ProbeResult{Peer: p.ID}})
+		m.peers = append(m.peers, peerState{member: p, lastProbe: ProbeResult{Peer: p.ID}})
 	}
 	return m
 }
@@ -87,9 +87,9 @@ func (m Machine) Replan(plan Plan) Machine {
 func (m Machine) Prepare(disk roster.DiskID) Machine {
 	m.State = Prepared
 	m.Disk = disk
-	m.fresh = false
+	m.roundIsFresh = false
 	if p := m.proposal(); p != nil {
-		m.proposed = rosterOf(p) // peers get it from now on, and may commit to it
+		m.lastProposal = rosterOf(p) // peers get it from now on, and may commit to it
 	}
 	return m
 }
@@ -98,11 +98,11 @@ func (m Machine) Prepare(disk roster.DiskID) Machine {
 func (m Machine) Commit(r roster.Roster) Machine {
 	m.State = Committed
 	m.Roster = r
-	m.fresh = false
-	m.ClusterID = text(r.ClusterID(m.Plan.Digest))
+	m.roundIsFresh = false
+	m.ClusterID = formatID(r.ClusterID(m.Plan.Digest))
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
-		m.peers[i].committed = m.provesCommitted(&m.peers[i].last)
+		m.peers[i].committed = m.provesCommitted(&m.peers[i].lastProbe)
 	}
 	return m
 }
@@ -110,15 +110,15 @@ func (m Machine) Commit(r roster.Roster) Machine {
 // Release records that etcd may start on the disk now.
 func (m Machine) Release() Machine {
 	m.State = Released
-	m.fresh = false
+	m.roundIsFresh = false
 	return m
 }
 
 // Observe adds a complete round of probes. now is the time since boot, including the time that
 // the machine slept, when the round ended.
 func (m Machine) Observe(r Round, now time.Duration) Machine {
-	m.fresh = true
-	m.self = r.Self
+	m.roundIsFresh = true
+	m.selfProbe = r.Self
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
 		for j := range r.Peers {
@@ -128,24 +128,24 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 		}
 	}
 	if p := m.proposal(); p != nil {
-		m.proposed = rosterOf(p)
+		m.lastProposal = rosterOf(p)
 	}
 	return m
 }
 
 func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) {
-	k.last = *s
+	k.lastProbe = *s
 	k.committed = k.committed || m.provesCommitted(s)
 	list := ""
 	if m.committed() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
 		list = listKey(s.Members)
 	}
-	if list != k.list {
-		k.list = list
-		k.since = now
+	if list != k.listKey {
+		k.listKey = list
+		k.listSince = now
 	}
-	seenTwice := now-took-k.since >= stableListTime
-	k.stable = list != "" && (seenTwice || m.allStarted(s.Members))
+	seenTwice := now-took-k.listSince >= stableListTime
+	k.listStable = list != "" && (seenTwice || m.allStarted(s.Members))
 }
 
 // committed reports whether this disk is committed to a roster.
@@ -190,9 +190,9 @@ func listKey(list []Member) string {
 func (m Machine) status(s *ProbeResult) PeerStatus {
 	switch s.Kind {
 	case Agent:
-		return m.agent(s.Peer, &s.Answer)
+		return m.agentStatus(s.Peer, &s.Answer)
 	case Etcd:
-		return m.etcd(s)
+		return m.etcdStatus(s)
 	case Garbage:
 		return Unknown
 	case NoAnswer:
@@ -200,9 +200,9 @@ func (m Machine) status(s *ProbeResult) PeerStatus {
 	return Unreachable
 }
 
-func (m Machine) agent(asked string, a *Answer) PeerStatus {
+func (m Machine) agentStatus(asked string, a *Answer) PeerStatus {
 	switch {
-	case a.MemberID != asked && !m.otherID(asked, a):
+	case a.MemberID != asked && !m.sameURLsInOtherPlan(asked, a):
 		return WrongMember
 	case a.Digest != m.Plan.Digest:
 		return OtherPlan
@@ -218,9 +218,9 @@ func (m Machine) agent(asked string, a *Answer) PeerStatus {
 	return Unknown
 }
 
-// otherID reports whether the agent that answered has the peer URLs of the member that was asked, but
+// sameURLsInOtherPlan reports whether the agent that answered has the peer URLs of the member that was asked, but
 // another plan. Its ID may then differ, because another token changes all member IDs.
-func (m Machine) otherID(asked string, a *Answer) bool {
+func (m Machine) sameURLsInOtherPlan(asked string, a *Answer) bool {
 	if a.Digest == m.Plan.Digest {
 		return false
 	}
@@ -229,9 +229,9 @@ func (m Machine) otherID(asked string, a *Answer) bool {
 	return want >= 0 && got >= 0 && slices.Equal(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
 }
 
-// etcd classifies the answer of an etcd. It relies on positive evidence only, because a member that is
+// etcdStatus classifies the answer of an etcd. It relies on positive evidence only, because a member that is
 // listed as not started may still have run.
-func (m Machine) etcd(s *ProbeResult) PeerStatus {
+func (m Machine) etcdStatus(s *ProbeResult) PeerStatus {
 	if !m.committed() || s.ClusterID != m.ClusterID {
 		return OtherCluster
 	}
@@ -256,10 +256,10 @@ func (m Machine) etcd(s *ProbeResult) PeerStatus {
 	return Inconclusive
 }
 
-// own returns what answers at this member's own URL. A bootstrap needs it only for messages, because
+// selfStatus returns what answers at this member's own URL. A bootstrap needs it only for messages, because
 // the proposals of the others prove that they reach this run there.
-func (m Machine) own() PeerStatus {
-	s := &m.self
+func (m Machine) selfStatus() PeerStatus {
+	s := &m.selfProbe
 	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
 		if s.Answer.Nonce == m.Nonce {
 			return ThisRun
@@ -276,8 +276,8 @@ func (m Machine) own() PeerStatus {
 // last. After the release, a copy of this disk must not be missed. It is also needed while an etcd
 // runs, which may be this very member.
 func (m Machine) ProbesSelf() bool {
-	known := m.own() == ThisRun || m.self.Cause == CauseNotAwaited
-	etcdRuns := slices.ContainsFunc(m.peers, func(k peerState) bool { return k.last.Kind == Etcd })
+	known := m.selfStatus() == ThisRun || m.selfProbe.Cause == CauseNotAwaited
+	etcdRuns := slices.ContainsFunc(m.peers, func(k peerState) bool { return k.lastProbe.Kind == Etcd })
 	return !known || m.State == Released || etcdRuns
 }
 
@@ -294,7 +294,7 @@ func (m Machine) proposal() []ProposalEntry {
 		}
 		entry := ProposalEntry{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
 		if member.ID != m.Plan.Self {
-			entry.Disk, entry.Nonce = m.reached(member.ID)
+			entry.Disk, entry.Nonce = m.diskAndNonceOf(member.ID)
 		}
 		if entry.Disk == "" {
 			return nil
@@ -304,22 +304,22 @@ func (m Machine) proposal() []ProposalEntry {
 	return p
 }
 
-// reached returns the disk and the run that answered at a member's URL. The disk is "" if there is none
+// diskAndNonceOf returns the disk and the run that answered at a member's URL. The disk is "" if there is none
 // to propose.
-func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
+func (m Machine) diskAndNonceOf(id string) (disk roster.DiskID, nonce string) {
 	for i := range m.peers {
 		k := &m.peers[i]
 		if k.member.ID != id {
 			continue
 		}
-		a := &k.last.Answer
-		switch m.status(&k.last) {
+		a := &k.lastProbe.Answer
+		switch m.status(&k.lastProbe) {
 		case IsPrepared:
 			return a.Disk, a.Nonce
 		case IsCommitted:
 			return a.Roster.Disk(id), a.Nonce
 		case OtherCluster:
-			return m.bootstrapDisk(id, k.last.ClusterID), ""
+			return m.bootstrapDisk(id, k.lastProbe.ClusterID), ""
 		case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
 		}
 	}
@@ -330,12 +330,12 @@ func (m Machine) reached(id string) (disk roster.DiskID, nonce string) {
 // that etcd by the cluster ID of a roster that this agent has proposed, or that a peer is committed
 // to.
 func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
-	if m.proposed != nil && text(m.proposed.ClusterID(m.Plan.Digest)) == cluster {
-		return m.proposed.Disk(id)
+	if m.lastProposal != nil && formatID(m.lastProposal.ClusterID(m.Plan.Digest)) == cluster {
+		return m.lastProposal.Disk(id)
 	}
 	for i := range m.peers {
-		s := &m.peers[i].last
-		if m.status(s) == IsCommitted && text(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
+		s := &m.peers[i].lastProbe
+		if m.status(s) == IsCommitted && formatID(s.Answer.Roster.ClusterID(m.Plan.Digest)) == cluster {
 			return s.Answer.Roster.Disk(id)
 		}
 	}
@@ -346,13 +346,13 @@ func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
 // propose the same disks and runs, and a committed peer must be committed to r. An etcd must have the
 // cluster ID of r.
 func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
-	switch m.status(&k.last) {
+	switch m.status(&k.lastProbe) {
 	case IsPrepared:
-		return slices.Equal(k.last.Answer.Proposal, p)
+		return slices.Equal(k.lastProbe.Answer.Proposal, p)
 	case IsCommitted:
-		return k.last.Answer.Roster.Equal(r)
+		return k.lastProbe.Answer.Roster.Equal(r)
 	case OtherCluster:
-		return k.last.ClusterID == text(r.ClusterID(m.Plan.Digest))
+		return k.lastProbe.ClusterID == formatID(r.ClusterID(m.Plan.Digest))
 	case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
 	}
 	return false
@@ -362,21 +362,21 @@ func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 func (m Machine) View() View {
 	v := View{
 		Plan: m.Plan, State: m.State, Disk: m.Disk, Roster: m.Roster, ClusterID: m.ClusterID,
-		Fresh: m.fresh, Self: m.own(), SelfLast: m.self, Peers: make([]PeerView, len(m.peers)),
+		Fresh: m.roundIsFresh, Self: m.selfStatus(), SelfLast: m.selfProbe, Peers: make([]PeerView, len(m.peers)),
 	}
 	p := m.proposal()
 	if p != nil {
 		v.Roster = rosterOf(p)
-		v.ClusterID = text(v.Roster.ClusterID(m.Plan.Digest))
+		v.ClusterID = formatID(v.Roster.ClusterID(m.Plan.Digest))
 	}
 	for i := range m.peers {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
-			Member: k.member, Status: m.status(&k.last), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), Committed: k.committed, StableList: k.stable, Last: k.last,
+			Member: k.member, Status: m.status(&k.lastProbe), LeftOut: slices.Contains(m.Without, k.member.Name),
+			Agreed: p != nil && m.agreed(k, p, v.Roster), Committed: k.committed, StableList: k.listStable, Last: k.lastProbe,
 		}
 		if v.Peers[i].Status == OtherCluster && m.State == Prepared {
-			v.Peers[i].Counted = m.bootstrapDisk(k.member.ID, k.last.ClusterID) != ""
+			v.Peers[i].OnPendingSeed = m.bootstrapDisk(k.member.ID, k.lastProbe.ClusterID) != ""
 		}
 	}
 	return v
@@ -389,9 +389,9 @@ func (m Machine) Answer() Answer {
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
 		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
 	}
-	if badText(a.Restore.Snapshot) || badText(a.Restore.Own) { // a file may have any name, and peers would drop the whole answer
+	if badText(a.Restore.Snapshot) || badText(a.Restore.OwnChoice) { // a file may have any name, and peers would drop the whole answer
 		a.Restore.Snapshot = ""
-		a.Restore.Own = ""
+		a.Restore.OwnChoice = ""
 	}
 	if m.committed() {
 		a.ClusterID, a.Roster = m.ClusterID, m.Roster
@@ -408,14 +408,15 @@ func (m Machine) String() string {
 			b.WriteByte(' ')
 		}
 	}
-	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, plusMinus(m.fresh), m.own().String())
-	for _, s := range m.proposed {
+	put(m.Nonce, m.Plan.Digest, string(m.State), string(m.Disk), m.ClusterID, plusMinus(m.roundIsFresh), m.selfStatus().String())
+	for _, s := range m.lastProposal {
 		put(string(s.Disk))
 	}
 	for i := range m.peers {
 		k := &m.peers[i]
-		a := &k.last.Answer
-		put("/", k.member.ID, m.status(&k.last).String(), plusMinus(k.committed), plusMinus(k.stable), k.list, k.since.String(), k.last.ClusterID)
+		a := &k.lastProbe.Answer
+		put("/", k.member.ID, m.status(&k.lastProbe).String(), plusMinus(k.committed), plusMinus(k.listStable))
+		put(k.listKey, k.listSince.String(), k.lastProbe.ClusterID)
 		put(a.Nonce, string(a.Disk), a.ClusterID)
 		for _, s := range a.Proposal {
 			put(s.Member, string(s.Disk), s.Nonce)

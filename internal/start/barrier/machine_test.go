@@ -59,7 +59,7 @@ func agentAt(id, nonce string, state State) ProbeResult {
 	}
 	if state == Committed || state == Released {
 		a.Roster = allThree()
-		a.ClusterID = text(a.Roster.ClusterID("d"))
+		a.ClusterID = formatID(a.Roster.ClusterID("d"))
 	}
 	return ProbeResult{Peer: id, Kind: Agent, Answer: a}
 }
@@ -74,7 +74,7 @@ func committedTo(s ProbeResult, r roster.Roster) ProbeResult {
 	return s
 }
 
-func mine() string { return text(allThree().ClusterID("d")) }
+func mine() string { return formatID(allThree().ClusterID("d")) }
 
 func etcdAt(id, cluster string, listed ...Member) ProbeResult {
 	return ProbeResult{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
@@ -214,7 +214,7 @@ func TestProposal(t *testing.T) {
 			if got := m.Answer().Proposal; !slices.Equal(got, tt.want) {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
-			if v := m.View(); (v.Roster == nil) != (tt.want == nil) || v.Roster != nil && v.ClusterID != text(v.Roster.ClusterID("d")) {
+			if v := m.View(); (v.Roster == nil) != (tt.want == nil) || v.Roster != nil && v.ClusterID != formatID(v.Roster.ClusterID("d")) {
 				t.Errorf("view: roster %v, cluster %s", v.Roster, v.ClusterID)
 			}
 		})
@@ -257,22 +257,22 @@ func TestEtcdOfProposedRosterCounts(t *testing.T) {
 	b, c := agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared)
 	whole := NewMachine(start(Prepared)).Observe(round(b, c), 0)
 	view := func(m Machine, peers ...ProbeResult) PeerView { return m.Observe(round(peers...), 0).View().Peers[0] }
-	if p := view(whole, etcdAt("b1", mine()), c); !p.Counted || !p.Agreed {
+	if p := view(whole, etcdAt("b1", mine()), c); !p.OnPendingSeed || !p.Agreed {
 		t.Errorf("of my last proposal: %+v", p)
 	}
-	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), c); p.Counted {
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), c); p.OnPendingSeed {
 		t.Error("of a birth that nobody has told of")
 	}
-	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Committed)); !p.Counted || !p.Agreed {
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Committed)); !p.OnPendingSeed || !p.Agreed {
 		t.Errorf("of the birth that c is bound to: %+v", p)
 	}
-	if p := view(whole, etcdAt("b1", "c9"), c); p.Counted || p.Agreed {
+	if p := view(whole, etcdAt("b1", "c9"), c); p.OnPendingSeed || p.Agreed {
 		t.Error("of another birth")
 	}
-	if p := view(NewMachine(start(Prepared)), etcdAt("b1", "c9"), agentAt("c2", "nc", Committed)); p.Counted || p.Agreed {
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", "c9"), agentAt("c2", "nc", Committed)); p.OnPendingSeed || p.Agreed {
 		t.Error("of another birth than the one that c is bound to")
 	}
-	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Released)); p.Counted {
+	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Released)); p.OnPendingSeed {
 		t.Error("of the birth that c is released under: nothing is counted then")
 	}
 	// The proposal is made as soon as the disk has its ID: peers get it.
@@ -280,13 +280,13 @@ func TestEtcdOfProposedRosterCounts(t *testing.T) {
 	if fresh.Answer().Proposal == nil {
 		t.Fatal("nothing is proposed")
 	}
-	if p := view(fresh, etcdAt("b1", mine()), c); !p.Counted {
+	if p := view(fresh, etcdAt("b1", mine()), c); !p.OnPendingSeed {
 		t.Error("of the proposal that was made by the disk's own ID")
 	}
 	// With another plan, everything known about the peers is gone.
 	other := trio()
 	other.Digest = "e"
-	if p := whole.Replan(other).Observe(round(etcdAt("b1", mine()), withDigest(c, "e")), 0).View().Peers[0]; p.Counted {
+	if p := whole.Replan(other).Observe(round(etcdAt("b1", mine()), withDigest(c, "e")), 0).View().Peers[0]; p.OnPendingSeed {
 		t.Error("of a proposal for another plan")
 	}
 }
@@ -375,7 +375,7 @@ func TestStableList(t *testing.T) {
 	// A member that the roster leaves out is not awaited, but must be listed.
 	s := start(Committed)
 	s.Roster = allThree()[:2]
-	left := text(s.Roster.ClusterID("d"))
+	left := formatID(s.Roster.ClusterID("d"))
 	if !NewMachine(s).Observe(round(etcdAt("b1", left, some...)), 0).View().Peers[0].StableList {
 		t.Error("one that was left out is waited for")
 	}
@@ -473,7 +473,7 @@ func TestMachineIsAValue(t *testing.T) {
 
 func TestStatusNames(t *testing.T) {
 	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" ||
-		!IsReleased.Agrees() || OtherCluster.Agrees() || !Removed.Etcd() || ThisRun.Etcd() {
+		!IsReleased.SamePlan() || OtherCluster.SamePlan() || !Removed.Etcd() || ThisRun.Etcd() {
 		t.Error("standings are shifted")
 	}
 }
@@ -530,7 +530,7 @@ func TestMachineString(t *testing.T) {
 		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
 		for _, p := range v.Peers {
 			reply := p.Last.Answer
-			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.Counted, p.Committed, p.StableList, reply.Nonce, reply.Disk,
+			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.OnPendingSeed, p.Committed, p.StableList, reply.Nonce, reply.Disk,
 				reply.Proposal, reply.Roster)
 		}
 		known := string(text)

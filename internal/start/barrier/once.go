@@ -26,8 +26,8 @@ func (p Prober) Round(ctx context.Context, as Start) (View, error) {
 	return b.Round(ctx), nil
 }
 
-// Etcds returns a function that is Barrier.AskEtcd.
-func (p Prober) Etcds() (func(context.Context, []string, Question) EtcdAnswer, error) {
+// AskEtcdFunc returns a function that is Barrier.AskEtcd.
+func (p Prober) AskEtcdFunc() (func(context.Context, []string, Question) EtcdAnswer, error) {
 	b, err := New(Config{TLS: p.TLS, Dial: p.Dial, Log: p.Log})
 	if err != nil {
 		return nil, err

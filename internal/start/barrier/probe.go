@@ -28,7 +28,7 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 	others := plan.Others()
 	r := Round{Peers: make([]ProbeResult, len(others)), Self: ProbeResult{Peer: plan.Self, Cause: CauseNotAwaited, Detail: "no answer yet"}}
 	ask := func(m Member) ProbeResult {
-		s := p.member(ctx, m, c, plan.connectionAge(m, c.state))
+		s := p.askMember(ctx, m, c, plan.connectionAge(m, c.state))
 		switch {
 		case s.Cause == CauseTimeout:
 			s.Detail = "no answer within " + plan.RoundTime().String()
@@ -69,13 +69,13 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 	return r
 }
 
-// member asks at the member's peer URLs, in their order, until one answers.
-func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge time.Duration) ProbeResult {
+// askMember asks at the member's peer URLs, in their order, until one answers.
+func (p *prober) askMember(ctx context.Context, m Member, c announcement, maxAge time.Duration) ProbeResult {
 	switch len(m.PeerURLs) {
 	case 0:
 		return ProbeResult{Peer: m.ID, Cause: CauseOther, Detail: "it has no peer URL"}
 	case 1:
-		return p.ask(ctx, m.ID, m.PeerURLs[0], c, maxAge)
+		return p.askURL(ctx, m.ID, m.PeerURLs[0], c, maxAge)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -85,7 +85,7 @@ func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge ti
 		var next <-chan time.Time // stays nil, which blocks, if no URL is left
 		if asked < len(m.PeerURLs) {
 			at := m.PeerURLs[asked]
-			go func() { answers <- panics.Try(func() ProbeResult { return p.ask(ctx, m.ID, at, c, maxAge) }) }()
+			go func() { answers <- panics.Try(func() ProbeResult { return p.askURL(ctx, m.ID, at, c, maxAge) }) }()
 			asked++
 			next = time.After(nextURLTime)
 		}
@@ -105,8 +105,8 @@ func (p *prober) member(ctx context.Context, m Member, c announcement, maxAge ti
 	return unreachable
 }
 
-// ask probes one URL. If maxAge is not 0, a connection to an agent serves later rounds for that long.
-func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) ProbeResult {
+// askURL probes one URL. If maxAge is not 0, a connection to an agent serves later rounds for that long.
+func (p *prober) askURL(ctx context.Context, id, raw string, c announcement, maxAge time.Duration) ProbeResult {
 	s := ProbeResult{Peer: id, URL: raw}
 	u, ok := hosturl.Split(raw)
 	if !ok {
@@ -114,7 +114,7 @@ func (p *prober) ask(ctx context.Context, id, raw string, c announcement, maxAge
 		s.Detail = raw + " is not of the form http://host:port"
 		return s
 	}
-	header := http.Header{planHeader: {c.digest}}
+	header := http.Header{planHeader: {c.planDigest}}
 	if c.id != "" {
 		header.Set(announcementHeader, c.String())
 	}
@@ -136,7 +136,7 @@ func (s *ProbeResult) identify(ctx context.Context, session *session) {
 	case err != nil:
 		s.fail(err)
 	case resp.header.Get(refusedHeader) != "":
-		s.Trust = RefusesMine
+		s.Trust = RefusesOwnCert
 		s.Cause, s.Detail = parseRefusal(resp.body)
 	case resp.status == http.StatusOK && resp.bodyErr != nil:
 		s.Kind = Garbage
@@ -149,7 +149,7 @@ func (s *ProbeResult) identify(ctx context.Context, session *session) {
 			return
 		}
 		s.Kind = Agent
-		s.key = key(s.Answer.Proposal)
+		s.proposalKey = proposalKey(s.Answer.Proposal)
 	case resp.status >= http.StatusInternalServerError || resp.status == http.StatusTooManyRequests:
 		s.Cause = CauseOther
 		s.Detail = "it is busy: HTTP " + strconv.Itoa(resp.status)
@@ -190,7 +190,7 @@ func (s *ProbeResult) identifyEtcd(ctx context.Context, session *session) {
 	s.ClusterID = id
 	for _, m := range list {
 		s.Members = append(s.Members, Member{
-			ID: text(m.ID), Name: sanitize(m.Name), PeerURLs: sanitizeAll(m.PeerURLs), ClientURLs: sanitizeAll(m.ClientURLs),
+			ID: formatID(m.ID), Name: sanitize(m.Name), PeerURLs: sanitizeAll(m.PeerURLs), ClientURLs: sanitizeAll(m.ClientURLs),
 			Learner: m.IsLearner, Started: len(m.ClientURLs) > 0,
 		})
 	}

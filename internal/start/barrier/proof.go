@@ -17,27 +17,27 @@ const (
 	adviceTime = 10 * time.Second
 )
 
-// Proof shows that no write can have been acknowledged under a roster. It holds if each member
+// WithdrawalProof shows that no write can have been acknowledged under a roster. It holds if each member
 // answers, and so many disks were never released that the others are no quorum. A disk whose seed was
 // withdrawn counts as pending. Two checks must find the same runs.
-type Proof struct {
-	first   map[string]string // the runs that answered pending at the first check
-	since   time.Duration
-	runs    map[string]string // the same at the last check
-	last    time.Duration     // when that was
-	proven  bool
-	Missing string // why the proof fails, in words
-	// TooFew is set if all members answer, but too few disks of the roster are left to ever complete the
+type WithdrawalProof struct {
+	firstRuns     map[string]string // the runs that answered pending at the first check
+	firstCheck    time.Duration
+	lastRuns      map[string]string // the same at the last check
+	lastCheck     time.Duration     // when that was
+	proven        bool
+	FailureReason string // why the proof fails, in words
+	// TooFewDisks is set if all members answer, but too few disks of the roster are left to ever complete the
 	// proof.
-	TooFew bool
+	TooFewDisks bool
 }
 
 // AddRound adds a view to the proof.
-func (p *Proof) AddRound(v *View, now time.Duration) {
-	p.last = now
+func (p *WithdrawalProof) AddRound(v *View, now time.Duration) {
+	p.lastCheck = now
 	runs := make(map[string]string)
-	p.runs = runs
-	p.Missing = ""
+	p.lastRuns = runs
+	p.FailureReason = ""
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		if v.Roster.Disk(peer.Member.ID) == "" {
@@ -45,7 +45,7 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 		}
 		answer := &peer.Last.Answer
 		status := peer.Status
-		if plansAnew(peer) {
+		if uncommittedWithOtherPlan(peer) {
 			status = IsWaiting
 		}
 		switch status {
@@ -58,7 +58,7 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 			}
 		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
 			Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
-			p.Missing = peer.Member.Name + " is " + peer.Status.String()
+			p.FailureReason = peer.Member.Name + " is " + peer.Status.String()
 		}
 	}
 	// Any disk of the roster that is not known to be pending may have been released. Enough disks,
@@ -66,29 +66,29 @@ func (p *Proof) AddRound(v *View, now time.Duration) {
 	quorum := len(v.Plan.Members)/2 + 1
 	need := max(len(v.Roster)-quorum+1, 1)
 	pending := len(runs) + 1
-	p.TooFew = p.Missing == "" && pending < need
-	if p.TooFew {
-		p.Missing = fmt.Sprintf("only %d of its disks answer as pending or withdrawn, %d are needed", pending, need)
+	p.TooFewDisks = p.FailureReason == "" && pending < need
+	if p.TooFewDisks {
+		p.FailureReason = fmt.Sprintf("only %d of its disks answer as pending or withdrawn, %d are needed", pending, need)
 	}
 	switch {
-	case p.Missing != "":
-		p.first = nil
-		p.since = now
+	case p.FailureReason != "":
+		p.firstRuns = nil
+		p.firstCheck = now
 		p.proven = false
-	case p.first == nil || !maps.Equal(p.first, runs):
-		p.first = runs
-		p.since = now
+	case p.firstRuns == nil || !maps.Equal(p.firstRuns, runs):
+		p.firstRuns = runs
+		p.firstCheck = now
 		p.proven = false
-	case now-p.since >= ProofTime:
+	case now-p.firstCheck >= ProofTime:
 		p.proven = true
 	}
 }
 
 // Holds reports whether the proof is complete.
-func (p *Proof) Holds() bool { return p.proven && p.Missing == "" }
+func (p *WithdrawalProof) Holds() bool { return p.proven && p.FailureReason == "" }
 
-// plansAnew reports whether a peer has another plan, and its disk is not committed.
-func plansAnew(p *PeerView) bool {
+// uncommittedWithOtherPlan reports whether a peer has another plan, and its disk is not committed.
+func uncommittedWithOtherPlan(p *PeerView) bool {
 	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
 }
 
@@ -97,31 +97,31 @@ func plansAnew(p *PeerView) bool {
 func DiskReplaced(v *View) bool {
 	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
 		want := v.Roster.Disk(p.Member.ID)
-		otherDisk := p.Status.Agrees() && p.Last.Answer.Disk != want
-		return want != "" && (otherDisk || plansAnew(&p))
+		otherDisk := p.Status.SamePlan() && p.Last.Answer.Disk != want
+		return want != "" && (otherDisk || uncommittedWithOtherPlan(&p))
 	})
 }
 
 // StillAdvises reports whether messages keep the advice of the earlier rounds. They do if members have
 // only just stopped answering, none is known to be released, and no disk of the roster has come back.
 // That is safe, because Withdraw makes its own proof.
-func (p *Proof) StillAdvises(v *View, now time.Duration) bool {
+func (p *WithdrawalProof) StillAdvises(v *View, now time.Duration) bool {
 	unreachable := false
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		disk := v.Roster.Disk(peer.Member.ID)
-		back := disk != "" && peer.Last.Answer.Disk == disk && p.runs[peer.Member.ID] == ""
+		back := disk != "" && peer.Last.Answer.Disk == disk && p.lastRuns[peer.Member.ID] == ""
 		if back || peer.Status == IsReleased || peer.Status.Etcd() {
 			return false
 		}
 		unreachable = unreachable || (peer.Status == Unreachable && !peer.LeftOut)
 	}
-	return unreachable && (p.Holds() || p.TooFew) && now-p.last < adviceTime
+	return unreachable && (p.Holds() || p.TooFewDisks) && now-p.lastCheck < adviceTime
 }
 
 // Progress describes how far the proof has come. Simulations compare states by it.
-func (p *Proof) Progress() (runs map[string]string, since time.Duration, proven bool) {
-	return p.first, p.since, p.proven
+func (p *WithdrawalProof) Progress() (runs map[string]string, since time.Duration, proven bool) {
+	return p.firstRuns, p.firstCheck, p.proven
 }
 
 // Host is the host of the URL at which the peer was dialled.

@@ -150,14 +150,14 @@ func TestProof(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var p Proof
+			var p WithdrawalProof
 			now := time.Hour
 			for _, l := range tt.looks {
 				p.AddRound(look(l), now)
 				now += tt.apart
 			}
-			if p.Holds() != tt.want || !strings.Contains(p.Missing, tt.missing) || (p.Missing == "") != (tt.missing == "") {
-				t.Errorf("holds: %t, want %t; missing %q, want %q", p.Holds(), tt.want, p.Missing, tt.missing)
+			if p.Holds() != tt.want || !strings.Contains(p.FailureReason, tt.missing) || (p.FailureReason == "") != (tt.missing == "") {
+				t.Errorf("holds: %t, want %t; missing %q, want %q", p.Holds(), tt.want, p.FailureReason, tt.missing)
 			}
 		})
 	}
@@ -181,7 +181,7 @@ func TestProof(t *testing.T) {
 			"one is released": {[]peers{enough, enough}, peers{"b": is(IsReleased), "c": is(Unreachable)}, time.Second, false},
 			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(Inconclusive), "c": is(Unreachable)}, time.Second, false},
 		} {
-			var p Proof
+			var p WithdrawalProof
 			now := time.Hour
 			for _, l := range tt.before {
 				now += ProofTime
@@ -195,10 +195,10 @@ func TestProof(t *testing.T) {
 	t.Run("not of the roster", func(t *testing.T) {
 		v := look(peers{"b": pending(run1), "c": is(Unreachable)})
 		v.Roster = proofRoster(map[string]string{"a": "a", "b": "b"})
-		var p Proof
+		var p WithdrawalProof
 		p.AddRound(v, 0)
-		if strings.Contains(p.Missing, "silent") {
-			t.Errorf("a member that the roster leaves out is waited for: %s", p.Missing)
+		if strings.Contains(p.FailureReason, "silent") {
+			t.Errorf("a member that the roster leaves out is waited for: %s", p.FailureReason)
 		}
 	})
 }

@@ -29,8 +29,8 @@ type Caller struct {
 // raftClients are the etcds that have sent a request, by caller and called member.
 type raftClients map[[3]string]Caller
 
-// raft records the caller. The request itself is answered with 404.
-func (b *Barrier) raft(h http.Header) {
+// recordRaftRequest records the caller. The request itself is answered with 404.
+func (b *Barrier) recordRaftRequest(h http.Header) {
 	c := Caller{From: headerID(h, "X-Server-From"), To: headerID(h, "X-Raft-To"), Cluster: headerID(h, "X-Etcd-Cluster-Id")}
 	if !validID(c.From) || !validID(c.To) || !validID(c.Cluster) {
 		return

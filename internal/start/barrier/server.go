@@ -26,9 +26,9 @@ const (
 	// connection, and may open the next before the last one has ended here.
 	maxPerHost  = 2 * MaxMembers
 	maxRequests = MaxMembers
-	// maxContent is how many peers may read a snapshot at the same time; others try again
+	// maxSnapshotReaders is how many peers may read a snapshot at the same time; others try again
 	// later.
-	maxContent         = 16
+	maxSnapshotReaders = 16
 	maxHeader          = 4 << 10
 	announcementHeader = "Etcdinit-Call"
 	// planHeader has the digest of the client's plan. A client with this agent's plan gets no list of the
@@ -48,24 +48,24 @@ type answerFunc func(c announcement, known bool) (a *Answer, sent func())
 
 // server answers peers on the member's listen-peer-urls.
 type server struct {
-	http      http.Server
-	busy      chan struct{} // one token for each request in progress
-	reading   chan struct{} // and one for each snapshot that is being read
-	checker   *peertls.Checker
-	snapshot  func() (*os.File, error) // nil: this agent serves no snapshot
-	answer    answerFunc
-	refused   func(c announcement, known bool, reason refusal)
-	raft      func(http.Header) // is called for each request of an etcd
-	listeners []net.Listener
-	done      sync.WaitGroup
+	http          http.Server
+	requestSlots  chan struct{} // one token for each request in progress
+	snapshotSlots chan struct{} // and one for each snapshot that is being read
+	checker       *peertls.Checker
+	snapshot      func() (*os.File, error) // nil: this agent serves no snapshot
+	answer        answerFunc
+	onRefusal     func(c announcement, known bool, reason refusal)
+	onRaftRequest func(http.Header) // is called for each request of an etcd
+	listeners     []net.Listener
+	done          sync.WaitGroup
 }
 
 func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error),
 	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger,
 ) (*server, error) {
 	s := &server{
-		busy: make(chan struct{}, maxRequests), reading: make(chan struct{}, maxContent),
-		checker: m, snapshot: snapshot, answer: answer, refused: refused, raft: raft,
+		requestSlots: make(chan struct{}, maxRequests), snapshotSlots: make(chan struct{}, maxSnapshotReaders),
+		checker: m, snapshot: snapshot, answer: answer, onRefusal: refused, onRaftRequest: raft,
 	}
 	s.http = http.Server{
 		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingConnectionAge,
@@ -82,7 +82,7 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 		if err != nil {
 			return nil, errors.Join(err, s.close())
 		}
-		l = &limited{Listener: l, limit: conns}
+		l = &limitedListener{Listener: l, limit: conns}
 		if strings.HasPrefix(u, "https:") {
 			l = tls.NewListener(l, m.ServerConfig())
 		}
@@ -103,19 +103,19 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close") // an etcd must dial for each request, which shows where its name leads
 	content := r.URL.Path == ContentPath && s.snapshot != nil
-	work := s.busy
+	work := s.requestSlots
 	if content { // a slow reader does not keep others from asking
-		work = s.reading
+		work = s.snapshotSlots
 	}
 	select {
 	case work <- struct{}{}:
 		defer func() { <-work }()
 	default:
-		busy(w)
+		respondBusy(w)
 		return
 	}
 	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkClient(r)) == 0 {
-		s.raft(r.Header)
+		s.onRaftRequest(r.Header)
 	}
 	served := r.URL.Path == Path || content
 	if !served || r.URL.RawQuery != "" || r.Method != http.MethodGet {
@@ -125,18 +125,18 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c, known := parseAnnouncement(r.Header.Get(announcementHeader))
 	if reason := s.checkClient(r); len(reason) > 0 {
 		text := truncate(printable(reason.String()), maxRefusal)
-		s.refused(c, known, refusal{reason: text, cause: causeOf(reason)})
+		s.onRefusal(c, known, refusal{reason: text, cause: causeOf(reason)})
 		w.Header().Set(refusedHeader, "certificate")
 		http.Error(w, text, http.StatusServiceUnavailable)
 		return
 	}
 	if content {
-		s.content(w, r)
+		s.serveSnapshot(w, r)
 		return
 	}
 	answer, sent := s.answer(c, known)
 	if answer == nil {
-		busy(w)
+		respondBusy(w)
 		return
 	}
 	if r.Header.Get(planHeader) == answer.Digest {
@@ -144,7 +144,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var body bytes.Buffer
 	if json.NewEncoder(&body).Encode(answer) != nil {
-		busy(w)
+		respondBusy(w)
 		return
 	}
 	w.Header().Del("Connection") // an agent asks again soon
@@ -172,14 +172,14 @@ func (s *server) checkClient(r *http.Request) peertls.Findings {
 	return reason
 }
 
-// busy tells a peer to ask again.
-func busy(w http.ResponseWriter) {
+// respondBusy tells a peer to ask again.
+func respondBusy(w http.ResponseWriter) {
 	w.Header().Set(busyHeader, "yes")
 	http.Error(w, "busy", http.StatusServiceUnavailable)
 }
 
-// content sends the snapshot, or the requested part of it.
-func (s *server) content(w http.ResponseWriter, r *http.Request) {
+// serveSnapshot sends the snapshot, or the requested part of it.
+func (s *server) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	f, err := s.snapshot()
 	if err != nil {
 		http.Error(w, "not ready yet", http.StatusServiceUnavailable)

@@ -44,7 +44,7 @@ func TestTaken(t *testing.T) {
 	startAt(t, urls, 0, peertls.Config{})
 	var taken *ListenError
 	err := start(urls[0])
-	if !errors.As(err, &taken) || taken.By.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(),
+	if !errors.As(err, &taken) || taken.UsedBy.Kind != Agent || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(),
 		"another etcdinit already runs here") {
 		t.Errorf("by an agent: %v", err)
 	}
@@ -64,7 +64,7 @@ func TestTaken(t *testing.T) {
 			w.Header().Set("X-Etcd-Cluster-Id", tt.cluster)
 			respond(w, "[]")
 		}))
-		if err := start(srv.URL); !errors.As(err, &taken) || taken.By.Kind != tt.kind || !strings.Contains(err.Error(), tt.want) {
+		if err := start(srv.URL); !errors.As(err, &taken) || taken.UsedBy.Kind != tt.kind || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("by %s: %v", tt.name, err)
 		}
 		srv.Close()
@@ -80,7 +80,7 @@ func (blocked) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 func TestUnsentAnswerDoesNotCount(t *testing.T) {
 	sent := 0
 	s := &server{
-		busy: make(chan struct{}, 1), checker: &peertls.Checker{},
+		requestSlots: make(chan struct{}, 1), checker: &peertls.Checker{},
 		answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() { sent++ } },
 	}
 	serve := func(w http.ResponseWriter) {
@@ -166,20 +166,20 @@ func TestOptionsOfAll(t *testing.T) {
 // TestOverload: beyond the limit of requests, 503.
 func TestOverload(t *testing.T) {
 	s := &server{
-		busy: make(chan struct{}, 1), checker: &peertls.Checker{},
+		requestSlots: make(chan struct{}, 1), checker: &peertls.Checker{},
 		answer: func(announcement, bool) (*Answer, func()) { return &Answer{}, func() {} },
 	}
-	s.busy <- struct{}{}
+	s.requestSlots <- struct{}{}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
 	if w.Code != http.StatusServiceUnavailable {
 		t.Errorf("status %d", w.Code)
 	}
-	<-s.busy
+	<-s.requestSlots
 	w = httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path, http.NoBody))
-	if w.Code != http.StatusOK || len(s.busy) != 0 {
-		t.Errorf("status %d, %d still busy", w.Code, len(s.busy))
+	if w.Code != http.StatusOK || len(s.requestSlots) != 0 {
+		t.Errorf("status %d, %d still busy", w.Code, len(s.requestSlots))
 	}
 }
 

@@ -49,16 +49,16 @@ func TestCertificateFindings(t *testing.T) {
 			if want := map[bool]PeerStatus{true: IsWaiting, false: Unreachable}[tt.want == nil]; p.Status != want {
 				t.Errorf("the peer is %v: %s", p.Status, p.Last.Detail)
 			}
-			if tt.want == nil && len(p.Last.Certs) > 0 {
-				t.Errorf("findings: %q", p.Last.Certs)
+			if tt.want == nil && len(p.Last.CertFindings) > 0 {
+				t.Errorf("findings: %q", p.Last.CertFindings)
 			}
 			own := peertls.CheckOwnCert(peer, "127.0.0.1", time.Now())
 			if tt.want == nil && len(own) > 0 {
 				t.Errorf("own findings: %q", own)
 			}
 			for _, w := range tt.want {
-				if !strings.Contains(strings.Join(p.Last.Certs, "\n"), w) || !strings.Contains(p.Last.Detail, w) {
-					t.Errorf("no %q in %q, detail %s", w, p.Last.Certs, p.Last.Detail)
+				if !strings.Contains(strings.Join(p.Last.CertFindings, "\n"), w) || !strings.Contains(p.Last.Detail, w) {
+					t.Errorf("no %q in %q, detail %s", w, p.Last.CertFindings, p.Last.Detail)
 				}
 				if !strings.Contains(strings.Join(own, "\n"), w) {
 					t.Errorf("no %q in its own findings %q", w, own)

@@ -24,17 +24,17 @@ type ProbeResult struct {
 	URL  string // the URL that answered, or the last one that did not
 	Addr string // remote address of the connection, if there was one
 
-	Answer    Answer   // the answer of an Agent
-	ClusterID string   // of an Etcd
-	Members   []Member // an Etcd's /members, as far as it has them
-	Version   string   // an Etcd's server version, if known
-	Cause     Cause    // NoAnswer: why
-	Detail    string   // NoAnswer, Garbage: what was seen, as a message
-	Certs     []string // findings about its certificate, as a message
-	Trust     Trust    // NoAnswer: whether certificates or TLS prevented an answer
-	Busy      bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
+	Answer       Answer   // the answer of an Agent
+	ClusterID    string   // of an Etcd
+	Members      []Member // an Etcd's /members, as far as it has them
+	Version      string   // an Etcd's server version, if known
+	Cause        Cause    // NoAnswer: why
+	Detail       string   // NoAnswer, Garbage: what was seen, as a message
+	CertFindings []string // findings about its certificate, as a message
+	Trust        Trust    // NoAnswer: whether certificates or TLS prevented an answer
+	Busy         bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
 
-	key string // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
+	proposalKey string // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
 }
 
 // Round is one round of probes: a probe result of every other member, and of this agent's own URL.
@@ -74,8 +74,8 @@ func (s PeerStatus) String() string {
 	}[s]
 }
 
-// Agrees reports whether an agent with this agent's plan answered.
-func (s PeerStatus) Agrees() bool { return s >= IsWaiting && s <= IsReleased }
+// SamePlan reports whether an agent with this agent's plan answered.
+func (s PeerStatus) SamePlan() bool { return s >= IsWaiting && s <= IsReleased }
 
 // Etcd reports whether an etcd answered.
 func (s PeerStatus) Etcd() bool { return s >= OtherCluster && s <= Removed }
@@ -89,12 +89,12 @@ type PeerView struct {
 	Agreed    bool // in the last round, it proposed or was committed to this agent's roster
 	Committed bool // its disk is known to be committed to this agent's roster; later answers do not change that
 	OneWay    bool // it has sent a request to this agent, but did not answer a later probe
-	Answered  bool // it has sent a request and got an answer
-	// Counted is set for an etcd that was started on a pending seed, of a roster that this agent
+	GotAnswer bool // it has sent a request and got an answer
+	// OnPendingSeed is set for an etcd that was started on a pending seed, of a roster that this agent
 	// proposes or that a peer is committed to.
-	Counted bool
-	// Foreign is set for an etcd that View.HideOtherClusters has hidden.
-	Foreign bool
+	OnPendingSeed bool
+	// HiddenEtcd is set for an etcd that View.HideOtherClusters has hidden.
+	HiddenEtcd bool
 	// StableList is set if an etcd of this agent's cluster gave the same list twice, at least a second
 	// apart, or a list in which all other members have published.
 	StableList bool
@@ -102,11 +102,11 @@ type PeerView struct {
 	// one. The client's identity is not verified, and an agent that gives no answers records no
 	// requests.
 	Contacted bool
-	// Refused reports why its last requests got no answer, if etcd would refuse their certificate.
+	// RefusalReason reports why its last requests got no answer, if etcd would refuse their certificate.
 	// The client's identity is not verified, so this is only for messages.
-	Refused string
-	// RefusedCause classifies Refused.
-	RefusedCause Cause
+	RefusalReason string
+	// RefusalCause classifies RefusalReason.
+	RefusalCause Cause
 }
 
 // Summary is its status in the last round, in a word or two.
@@ -115,7 +115,7 @@ func (p *PeerView) Summary() string {
 		switch p.Last.Trust {
 		case BadCert:
 			return "bad certificate"
-		case RefusesMine:
+		case RefusesOwnCert:
 			return "refuses this node's certificate"
 		case NoCommonTLS:
 			return "no TLS in common"
@@ -143,10 +143,10 @@ type View struct {
 func (v *View) HideOtherClusters(own string) {
 	for i := range v.Peers {
 		p := &v.Peers[i]
-		if !p.Status.Etcd() || p.Counted || p.Last.ClusterID == own {
+		if !p.Status.Etcd() || p.OnPendingSeed || p.Last.ClusterID == own {
 			continue
 		}
-		p.Foreign = true
+		p.HiddenEtcd = true
 		p.Status = Unknown
 		p.Last = ProbeResult{
 			Peer: p.Last.Peer, Kind: Garbage, URL: p.Last.URL, Addr: p.Last.Addr, ClusterID: p.Last.ClusterID,

@@ -14,17 +14,17 @@ func (b *Barrier) wakeIfUseful() {
 	if b.machine.State == Released || b.probing {
 		return
 	}
-	mine := level(b.machine.State, key(b.machine.proposal()))
+	mine := progressLevel(b.machine.State, proposalKey(b.machine.proposal()))
 	wake := false
 	all := true
 	for i := range b.machine.peers {
 		k := &b.machine.peers[i]
-		last := &k.last.Answer
-		seen := k.last.Kind == Agent
-		c, announced := b.announced[k.member.ID]
-		announcedAsFar := announced && level(c.state, c.key) >= mine
+		last := &k.lastProbe.Answer
+		seen := k.lastProbe.Kind == Agent
+		c, announced := b.announcements[k.member.ID]
+		announcedAsFar := announced && progressLevel(c.state, c.proposalKey) >= mine
 		all = all && (b.peerLevel(k) >= mine || announcedAsFar)
-		changed := !seen || last.Nonce != c.nonce || last.State != c.state || k.last.key != c.key
+		changed := !seen || last.Nonce != c.nonce || last.State != c.state || k.lastProbe.proposalKey != c.proposalKey
 		if announced && changed {
 			wake = true
 			if c.state == Released || (c.state == Prepared && b.machine.State == Waiting) {
@@ -38,9 +38,9 @@ func (b *Barrier) wakeIfUseful() {
 	}
 }
 
-// level ranks an agent's progress. The order is waiting, prepared, prepared with a complete proposal,
+// progressLevel ranks an agent's progress. The order is waiting, prepared, prepared with a complete proposal,
 // committed and released.
-func level(s State, key string) int {
+func progressLevel(s State, key string) int {
 	switch s {
 	case Waiting:
 		return 1
@@ -61,10 +61,10 @@ func level(s State, key string) int {
 // highest level.
 func (b *Barrier) peerLevel(k *peerState) int {
 	switch {
-	case k.last.Kind == Etcd, k.committed, slices.Contains(b.machine.Without, k.member.Name):
-		return level(Released, "-")
-	case k.last.Kind == Agent:
-		return level(k.last.Answer.State, k.last.key)
+	case k.lastProbe.Kind == Etcd, k.committed, slices.Contains(b.machine.Without, k.member.Name):
+		return progressLevel(Released, "-")
+	case k.lastProbe.Kind == Agent:
+		return progressLevel(k.lastProbe.Answer.State, k.lastProbe.proposalKey)
 	}
 	return 0
 }

@@ -62,10 +62,10 @@ type Answer struct {
 type Restore struct {
 	// Snapshot is the name of the file in the sender's location that it restores; "" if there is none yet.
 	Snapshot string `json:"snapshot,omitempty"`
-	// Own is the file that the sender has chosen itself. Snapshot differs while it follows a peer. An
-	// agent that sends a Snapshot without Own follows the member with the lowest ID, or is committed.
-	Own string `json:"own,omitempty"`
-	// Revision is that of Own, or 0 if it is unknown.
+	// OwnChoice is the file that the sender has chosen itself. Snapshot differs while it follows a peer. An
+	// agent that sends a Snapshot without OwnChoice follows the member with the lowest ID, or is committed.
+	OwnChoice string `json:"own,omitempty"`
+	// Revision is that of OwnChoice, or 0 if it is unknown.
 	Revision int64 `json:"revision,omitempty"`
 	// Bump is the default bump that the sender uses; 0 if its bump is fixed.
 	Bump uint64 `json:"bump,omitempty"`
@@ -75,7 +75,7 @@ type Restore struct {
 
 // AwaitsVolume reports whether a peer with this agent's plan waits for its data volume.
 func (p *PeerView) AwaitsVolume() bool {
-	return p.Status.Agrees() && !p.LeftOut && p.Last.Answer.Restore.AwaitsVolume
+	return p.Status.SamePlan() && !p.LeftOut && p.Last.Answer.Restore.AwaitsVolume
 }
 
 // MaxBump limits a bump, so that etcd's revisions do not overflow.
@@ -83,8 +83,8 @@ const MaxBump = math.MaxInt64 / 2
 
 // LogPosition is what the sender's disk has of an earlier cluster.
 type LogPosition struct {
-	// Of is the cluster that the sender must restore. It is "" in a dry run.
-	Of string `json:"of,omitempty"`
+	// ClusterToRestore is the cluster that the sender must restore. It is "" in a dry run.
+	ClusterToRestore string `json:"of,omitempty"`
 	// ClusterID and MemberID are the owners of the data on the disk; "" if there are none.
 	ClusterID string `json:"clusterID,omitempty"`
 	MemberID  string `json:"memberID,omitempty"`
@@ -101,7 +101,7 @@ func (p *LogPosition) check() error {
 	switch {
 	case p == nil:
 		return nil
-	case p.Of != "" && !validID(p.Of), (p.ClusterID == "") != (p.MemberID == ""),
+	case p.ClusterToRestore != "" && !validID(p.ClusterToRestore), (p.ClusterID == "") != (p.MemberID == ""),
 		p.ClusterID != "" && (!validID(p.ClusterID) || !validID(p.MemberID)):
 		return errors.New("answer with a past that has no ID")
 	case len(p.Voters) > MaxMembers:
@@ -166,7 +166,7 @@ func (a Answer) check() error {
 		return fmt.Errorf("answer of state %s with %d entries in its roster and %d in its proposal", a.State, len(a.Roster), len(a.Proposal))
 	case committed && a.Roster.Disk(a.MemberID) != a.Disk:
 		return errors.New("answer with a roster that names another disk for its sender")
-	case committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
+	case committed && formatID(a.Roster.ClusterID(a.Digest)) != a.ClusterID:
 		return errors.New("answer with a cluster ID that is not its roster's")
 	case len(a.Members) > MaxMembers, len(a.Roster) > MaxMembers, len(a.Proposal) > MaxMembers,
 		len(a.Without) > MaxMembers, len(a.Withdrawn) > MaxMembers:
@@ -182,7 +182,7 @@ func (a Answer) check() error {
 			return errors.New("answer with a withdrawn cluster that has no ID")
 		}
 	}
-	texts := append([]string{a.Digest, a.Nonce, a.Content, a.Restore.Snapshot, a.Restore.Own}, a.Without...)
+	texts := append([]string{a.Digest, a.Nonce, a.Content, a.Restore.Snapshot, a.Restore.OwnChoice}, a.Without...)
 	for _, m := range a.Members {
 		if !validID(m.ID) || len(m.PeerURLs) > MaxMembers {
 			return errors.New("answer with a member that has no ID")
@@ -202,8 +202,8 @@ func badEntry(s roster.Seat) bool { return !validID(s.Member) || !s.Disk.Valid()
 
 func badText(s string) bool { return len(s) > maxText || strings.ContainsFunc(s, unprintable) }
 
-// text is an ID in etcd's text form.
-func text(id uint64) string { return strconv.FormatUint(id, 16) }
+// formatID is an ID in etcd's text form.
+func formatID(id uint64) string { return strconv.FormatUint(id, 16) }
 
 // validID reports whether id has 1 to 16 digits of lower hex, not zero-padded.
 func validID(id string) bool {

@@ -145,7 +145,7 @@ func FuzzParse(f *testing.F) {
 		}
 		committed := a.State == Committed || a.State == Released
 		if !validID(a.MemberID) || a.Digest == "" || a.Nonce == "" || len(a.Members) > MaxMembers ||
-			committed && text(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
+			committed && formatID(a.Roster.ClusterID(a.Digest)) != a.ClusterID {
 			t.Fatalf("accepted %+v", a)
 		}
 		out, err := json.Marshal(a)

@@ -78,7 +78,7 @@ func (w *world) stage(h *simHost) bool {
 }
 
 func (w *world) pastOf(h *simHost) *barrier.LogPosition {
-	p := &barrier.LogPosition{Of: lostID}
+	p := &barrier.LogPosition{ClusterToRestore: lostID}
 	if n := w.vols[h.at].old; n > 0 {
 		p.ClusterID, p.MemberID, p.Term, p.Index = lostID, w.idOf(0, h.member), 1, uint64(n)
 		for _, m := range w.members[0] {
@@ -161,7 +161,7 @@ func (w *world) plainBoot(i int8) error {
 	w.left.plain--
 	h := &w.hosts[i]
 	w.stop(h)
-	in := decision.Input{Disk: decision.DiskOurs, Discovered: decision.DiscoveredNothing, Members: len(w.members[0])}
+	in := decision.Input{Disk: decision.DiskMemberData, Discovered: decision.DiscoveredNothing, Members: len(w.members[0])}
 	if w.vols[h.at].stage >= sHalf {
 		in.Disk = decision.DiskRecovering
 	}

@@ -139,13 +139,13 @@ func (w *world) meansOf(h *simHost, released bool) decision.Disk {
 	case d.stage == sFree && released:
 		return decision.DiskReleased
 	case d.stage == sFree:
-		return decision.DiskOurs
+		return decision.DiskMemberData
 	case !d.pristine():
-		return decision.DiskUsed
+		return decision.DiskUsedWhilePending
 	case w.token && w.lives[d.life-1].plan != h.view:
 		return decision.DiskOtherToken
 	case d.first:
-		return decision.DiskNoMetadata
+		return decision.DiskPendingNoRoster
 	}
 	return decision.DiskPending
 }

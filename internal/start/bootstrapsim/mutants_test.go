@@ -72,21 +72,21 @@ func mutants() []mutant {
 			}
 		}}},
 		{"1: an etcd of my birth counts", "etcd started early", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			if p.Counted {
-				p.Counted, p.Agreed = false, false
+			if p.OnPendingSeed {
+				p.OnPendingSeed, p.Agreed = false, false
 			}
 		})},
 		{"1: only an etcd of my birth counts", "etcd started early, of another birth", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
-			p.Counted = p.Counted || p.Status == barrier.OtherCluster
+			p.OnPendingSeed = p.OnPendingSeed || p.Status == barrier.OtherCluster
 		})},
-		{"1: one disk ID twice", "one disk ID twice", without(decision.RuleShared)},
+		{"1: one disk ID twice", "one disk ID twice", without(decision.RuleSharedDiskID)},
 		{"1: a copy of my disk was bound", "a copy of a prepared disk", without(decision.RuleDiskIDTaken)},
-		{"1: released with my disk, beside an etcd", "etcd started early", without(decision.RuleEarly)},
+		{"1: released with my disk, beside an etcd", "etcd started early", without(decision.RuleEtcdOnPendingSeed)},
 		{"1: born without this disk", "--without is the same", without(decision.RuleBootstrappedWithout)},
 		{"1: all are there before the disk has its ID", "a late third", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.LeftOut = p.LeftOut || p.Status == barrier.Unreachable
 		})},
-		{"1: without an ID nothing is bound", "first boot", without(decision.RuleAllThere)},
+		{"1: without an ID nothing is bound", "first boot", without(decision.RuleAllPeersPresent)},
 		{"1: --without is compared", "--without differs", atPeers(func(_ *world, _ *simHost, v *view, p *peer) {
 			if p.Status != barrier.IsPrepared {
 				return
@@ -101,7 +101,7 @@ func mutants() []mutant {
 		{"1: --without leaves out one that answers", "--without is the same", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.LeftOut = p.LeftOut && p.Status == barrier.Unreachable
 		})},
-		{"1: --without is a minority of others", "--without is wrong", without(decision.RuleWithout)},
+		{"1: --without is a minority of others", "--without is wrong", without(decision.RuleBadWithoutFlag)},
 
 		// Rule 2.
 		{"2: a seed is not bound again", "a commit that was frozen", rules{bindTwice: true}},
@@ -128,17 +128,17 @@ func mutants() []mutant {
 			p.Committed = p.Committed && p.Status != barrier.Unreachable
 		})},
 		{"3: all bound releases", "first boot", without(decision.RuleAllCommitted)},
-		{"3: a released peer releases", "a peer is released", without(decision.RuleReleased)},
-		{"3: an etcd that waits for me releases", "my cluster waits for me", without(decision.RuleUnstarted)},
+		{"3: a released peer releases", "a peer is released", without(decision.RulePeerReleased)},
+		{"3: an etcd that waits for me releases", "my cluster waits for me", without(decision.RuleListedAsUnstarted)},
 		{"3: one list is not enough", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) { p.StableList = true })},
 		{"3: another etcd ran as me", "the boot window", without(decision.RuleRanOnCopy)},
-		{"3: removed meanwhile", "removed meanwhile", without(decision.RuleRemoved)},
+		{"3: removed meanwhile", "removed meanwhile", without(decision.RuleRemovedWhilePending)},
 		{"3: another cluster does not release", "another birth runs", rules{sight: func(_ *world, h *simHost, s *sight) {
 			if s.Kind == barrier.Etcd && h.machine.State == barrier.Committed {
 				s.ClusterID = h.machine.ClusterID
 			}
 		}}},
-		{"3: another cluster is told", "a survivor called empty, and a new birth", without(decision.RuleOtherRuns)},
+		{"3: another cluster is told", "a survivor called empty, and a new birth", without(decision.RuleOtherClusterRuns)},
 		{"3: an etcd that lists nobody says nothing", "the boot window", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			if p.Status == barrier.Inconclusive || p.Status == barrier.Unstarted {
 				p.Status, p.StableList = barrier.Unstarted, true
@@ -152,7 +152,7 @@ func mutants() []mutant {
 		{"4: no step on an old round", "a release on an old round", rules{oldRounds: true}},
 		{"4: the mark is removed through a handle", "a release that was frozen, of another directory", rules{releaseByPath: true}},
 		{"4: one more look after the release", "a release that is contradicted", rules{noLastLook: true}},
-		{"4: a contradiction puts the mark back", "a release that is contradicted", without(decision.RuleContradicted)},
+		{"4: a contradiction puts the mark back", "a release that is contradicted", without(decision.RuleReleaseContradicted)},
 		{"4: a twin at my own URL is a contradiction", "a twin at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self == barrier.Duplicate {
 				v.Self = barrier.ThisRun
@@ -168,7 +168,7 @@ func mutants() []mutant {
 		// Rule 5.
 		{
 			"5: an empty disk and a running cluster", "a disk lost after the birth",
-			without(decision.RuleOwnEtcd, decision.RuleRunning, decision.RuleBootstrappedWithout),
+			without(decision.RuleEtcdAtOwnURL, decision.RuleClusterRuns, decision.RuleBootstrappedWithout),
 		},
 		{"5: an etcd at my own URL too", "an etcd at my own URL", rules{view: func(_ *world, _ *simHost, v *view) {
 			if v.Self.Etcd() {
@@ -234,18 +234,18 @@ func mutants() []mutant {
 		{"search: prepared counts as bound", "three, a lost message, slow", atPeers(func(_ *world, _ *simHost, _ *view, p *peer) {
 			p.Committed = p.Committed || p.Status == barrier.IsPrepared
 		})},
-		{"search: an etcd does not release", "two wrote, a crash, a lost disk", without(decision.RuleUnstarted)},
+		{"search: an etcd does not release", "two wrote, a crash, a lost disk", without(decision.RuleListedAsUnstarted)},
 
 		// New clusters with data.
 		{"a snapshot is part of the plan", "three, one with another snapshot", rules{anySnapshot: true}},
-		{"a snapshot is read before the birth", "two, born from a snapshot", without(decision.RuleStage)},
+		{"a snapshot is read before the birth", "two, born from a snapshot", without(decision.RuleStageSnapshot)},
 		{"a rebirth uses the newest data", "three reborn, a crash", rules{oldestData: true}},
 		{"a rebirth chooses again after the lost cluster has run", "three reborn, with normal starts", rules{chosenOnce: true}},
 		{"the old data are not started after a rebirth is bound", "three reborn and bound, with normal starts", keeps(decision.RuleRecovering)},
 
 		{"a pending seed of another token is foreign", "another token", without(decision.RuleOtherToken)},
 		{"a disk with one side lost is damaged", "one side of a separate wal-dir", without(decision.RuleDamaged)},
-		{"a copy of a machine that runs", "a copy of a machine that runs", without(decision.RuleNobodyTwice)},
+		{"a copy of a machine that runs", "a copy of a machine that runs", without(decision.RuleNoRecordCopyRuns)},
 		{"a run that begins again has another nonce", "a copy of a prepared disk", rules{answer: func(_ *world, _ *simHost, a *barrier.Answer) {
 			a.Nonce = "same"
 			for i := range a.Proposal {

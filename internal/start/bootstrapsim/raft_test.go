@@ -16,7 +16,7 @@ func (w *world) startEtcd(i int8) error {
 	if !w.settleData(h) {
 		return nil
 	}
-	used := h.disk == decision.DiskUsed
+	used := h.disk == decision.DiskUsedWhilePending
 	w.stop(h)
 	h.proc, h.window = simtest.EtcdUp, w.minor < 2
 	d := &w.vols[h.at]

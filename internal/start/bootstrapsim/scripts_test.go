@@ -257,7 +257,7 @@ func survivor(s *script) {
 	s.do(move{mMount, 0, 0}, move{mMount, 1, 0})
 	s.rounds(3, 2).stages(sEmpty, 2) // their earlier answers are no longer given
 	s.round(0).procs(simtest.EtcdUp, 0)
-	s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleRunning)
+	s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleClusterRuns)
 	s.round(1).procs(simtest.EtcdUp, 1)
 	for _, m := range []move{{mCampaign, 1, 0}, {mGrant, 0, 1}} {
 		s.do(m)
@@ -273,7 +273,7 @@ func survivorBound(s *script) {
 	s.boot(0, 1, 2).rounds(2, 0, 1, 2)
 	s.stages(sBound, 2)
 	s.do(move{mMount, 0, 0}, move{mMount, 1, 0}).rounds(2, 0, 1).procs(simtest.EtcdUp, 0, 1)
-	s.rounds(2, 2).stages(sBound, 2).by(2, decision.RuleOtherRuns)
+	s.rounds(2, 2).stages(sBound, 2).by(2, decision.RuleOtherClusterRuns)
 }
 
 // snapshot: the machines of 0 and 1 are restored to the moment in which they were pending,
@@ -363,7 +363,7 @@ func contradicted(s *script) {
 	s.do(move{mHold, 0, 0}, move{mTake, 0, 0}, move{mRestore, 3, 0}, move{mFreeze, 0, 0})
 	s.leads(0, 3, 0, 1, 2, 3).boot(3).rounds(3, 3, 1, 2).procs(simtest.EtcdUp, 3, 1, 2).tick(1)
 	s.do(move{mCampaign, 1, 0}, move{mGrant, 3, 1}, move{mAck, 3, 1}, move{mPublish, 3, 1}, move{mThaw, 0, 0}).stages(sFree, 0)
-	s.round(0).procs(simtest.Refused, 0).stages(sBound, 0).by(0, decision.RuleContradicted)
+	s.round(0).procs(simtest.Refused, 0).stages(sBound, 0).by(0, decision.RuleReleaseContradicted)
 	s.boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRanOnCopy)
 }
 
@@ -371,7 +371,7 @@ func contradicted(s *script) {
 func twinRuns(s *script) {
 	s.twice().boot(0, 1, 2).bound(0, 1, 2)
 	s.do(move{mTake, 0, 0}, move{mRestore, 3, 0}).boot(3).leads(0, 3, 0, 1, 2, 3)
-	s.round(0).stages(sFree, 0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleContradicted)
+	s.round(0).stages(sFree, 0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleReleaseContradicted)
 	// A missing answer is no reason to refuse.
 	s.trio().bind().round(0).stages(sFree, 0).do(move{mCrash, 1, 0}, move{mCrash, 2, 0})
 	s.leads(0, -1, 0).round(0).round(0).procs(simtest.EtcdUp, 0)
@@ -391,7 +391,7 @@ func copyPrepared(s *script) {
 // shared: one directory for two members, or a copy of one: 20.
 func sharedDisk(s *script) {
 	s.trio().boot(0, 1, 2).round(0, 1).do(move{mTake, 0, 0}, move{mRestore, 1, 0}).boot(1)
-	s.rounds(2, 2, 1, 0).procs(simtest.Refused, 1).by(1, decision.RuleShared)
+	s.rounds(2, 2, 1, 0).procs(simtest.Refused, 1).by(1, decision.RuleSharedDiskID)
 	for i := range int8(3) {
 		if s.disk(i).stage > sPrepared {
 			s.failf("host %d is bound\n%s", i, s.w.dump())
@@ -416,20 +416,21 @@ func early(s *script) {
 	}
 	// The third is frozen meanwhile, and wakes when the first is released and still answers.
 	s.trio().boot(0, 1, 2).round(0, 1, 2).round(0, 1).round(0).stages(sBound, 0, 1).stages(sPrepared, 2)
-	s.do(move{mHand, 1, 0}).tick(1).round(0).tick(2).round(0).stages(sFree, 0).by(0, decision.RuleUnstarted)
-	s.round(2).procs(simtest.AgentUp, 2).by(2, decision.RuleEarly).rounds(2, 0).procs(simtest.EtcdUp, 0).rounds(2, 2).stages(sBound,
+	s.do(move{mHand, 1, 0}).tick(1).round(0).tick(2).round(0).stages(sFree, 0).by(0, decision.RuleListedAsUnstarted)
+	s.round(2).procs(simtest.AgentUp, 2).by(2, decision.RuleEtcdOnPendingSeed).
+		rounds(2, 0).procs(simtest.EtcdUp, 0).rounds(2, 2).stages(sBound,
 		2).tick(2).rounds(2, 2).stages(sFree, 2)
 }
 
 // earlyStranger: the same, but the disk belongs to a bootstrap that I do not propose: 42.
 func earlyStranger(s *script) {
-	s.trio().bind().do(move{mLose, 0, 0}, move{mHand, 1, 0}).boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRunning)
+	s.trio().bind().do(move{mLose, 0, 0}, move{mHand, 1, 0}).boot(0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleClusterRuns)
 }
 
 // ownURL: an etcd at my own URL, and my disk is empty (rule 5).
 func ownURL(s *script) {
 	s.twice().bind().do(move{mHand, 0, 0}).boot(3)
-	s.leads(1, -1, 3).leads(2, -1, 3).round(3).procs(simtest.Refused, 3).by(3, decision.RuleOwnEtcd)
+	s.leads(1, -1, 3).leads(2, -1, 3).round(3).procs(simtest.Refused, 3).by(3, decision.RuleEtcdAtOwnURL)
 }
 
 // withoutDiffers: members with different --without names wait, and no disk is committed.
@@ -463,7 +464,7 @@ func withoutSame(s *script) {
 func withoutSettings(s *script) {
 	for _, names := range [][]string{{"m1", "m2"}, {"m0"}, {"m9"}} {
 		s.world(shape{plans: trio, hosts: []int8{0, 1, 2}, without: [][]string{names, nil, nil}})
-		s.boot(0).procs(simtest.Refused, 0).by(0, decision.RuleWithout)
+		s.boot(0).procs(simtest.Refused, 0).by(0, decision.RuleBadWithoutFlag)
 	}
 }
 
@@ -477,7 +478,7 @@ func firstEdition(s *script) {
 		s.w.vols[i] = simDisk{stage: sBound, first: true, life: 1, walLife: 1, term: 1}
 	}
 	s.boot(0, 1).rounds(3, 0, 1).stages(sBound, 0, 1)
-	s.do(move{mHand, 2, 0}).round(0).stages(sBound, 0).tick(1).round(0).stages(sFree, 0).by(0, decision.RuleUnstarted)
+	s.do(move{mHand, 2, 0}).round(0).stages(sBound, 0).tick(1).round(0).stages(sFree, 0).by(0, decision.RuleListedAsUnstarted)
 }
 
 // deadRoster: a disk of the roster is lost before its owner was known to be bound. The seeds
@@ -610,22 +611,22 @@ func bootWindow(s *script) {
 // in which all others have published.
 func unstarted(s *script) {
 	s.trio().bind().written().do(move{mCrash, 2, 0})
-	s.boot(2).round(2).stages(sBound, 2).round(2).stages(sBound, 2).tick(1).round(2).stages(sFree, 2).by(2, decision.RuleUnstarted)
+	s.boot(2).round(2).stages(sBound, 2).round(2).stages(sBound, 2).tick(1).round(2).stages(sFree, 2).by(2, decision.RuleListedAsUnstarted)
 	s.trio().bind().written().do(move{mPublish, 0, 0}, move{mPublish, 1, 0}, move{mCrash, 2, 0})
-	s.boot(2).round(2).stages(sFree, 2).by(2, decision.RuleUnstarted)
+	s.boot(2).round(2).stages(sFree, 2).by(2, decision.RuleListedAsUnstarted)
 }
 
 // releasedPeer: one released peer is enough for me, whatever else I know.
 func releasedPeer(s *script) {
 	s.trio().bind().round(0).stages(sFree, 0).do(move{mCrash, 1, 0}, move{mCrash, 2, 0}).boot(2)
-	s.round(2).stages(sFree, 2).by(2, decision.RuleReleased)
+	s.round(2).stages(sFree, 2).by(2, decision.RulePeerReleased)
 }
 
 // removed: an etcd of my cluster, whose members have published, does not list me.
 func removedMeanwhile(s *script) {
 	s.trio().bind().written().do(move{mPublish, 0, 0}, move{mPublish, 1, 0})
 	s.w.vols[0].departed, s.w.vols[1].departed = 4, 4
-	s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleRemoved).stages(sBound, 2)
+	s.round(2).procs(simtest.Refused, 2).by(2, decision.RuleRemovedWhilePending).stages(sBound, 2)
 }
 
 // anotherBirth: an etcd of another cluster than the one to which my disk is bound does not
@@ -635,14 +636,14 @@ func anotherBirth(s *script) {
 	s.leads(1, -1, 0).leads(0, 3, 1, 2)
 	s.rounds(7, 3, 1, 2).procs(simtest.EtcdUp, 1, 2)
 	s.round(0)
-	s.leads(1, 1, 0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleRunning)
+	s.leads(1, 1, 0).round(0).procs(simtest.Refused, 0).by(0, decision.RuleClusterRuns)
 	s.trio().bind().written().do(move{mCrash, 2, 0})
 	other := roster.Sort([]roster.Seat{{Member: "a0", Disk: "x0"}, {Member: "a1", Disk: "x1"}, {Member: "a2", Disk: "x2"}})
 	n, err := s.w.lifeOf(0, s.w.plans[0].Digest, other)
 	s.check(err)
 	s.w.lives[n-1].bound = 4
 	s.w.vols[2] = simDisk{stage: sBound, id: "x2", walID: "x2", life: n, walLife: n, gen: 9, term: 1}
-	s.boot(2).rounds(2, 2).tick(1).round(2).stages(sBound, 2).by(2, decision.RuleOtherRuns)
+	s.boot(2).rounds(2, 2).tick(1).round(2).stages(sBound, 2).by(2, decision.RuleOtherClusterRuns)
 }
 
 // moves: an address changes before anything is committed, and is dialled at once.
@@ -794,15 +795,15 @@ func runningCopy(s *script) {
 	l := &s.w.lives[0]
 	m := barrier.NewMachine(barrier.Start{Nonce: "copy", Plan: s.w.planOf(h, 0), State: barrier.Committed, ClusterID: l.cluster})
 	m = m.Observe(barrier.Round{Self: s.w.dial(3, 0).ProbeResult}, 0)
-	in := decision.Input{Disk: h.disk, Discovered: decision.DiscoveredNobody, Members: 3, Asked: true, View: m.View()}
-	if out := s.w.decide(&in); out.Step != decision.StepRefuse || out.Rule != decision.RuleNobodyTwice {
+	in := decision.Input{Disk: h.disk, Discovered: decision.DiscoveredWithoutSelf, Members: 3, PeersAsked: true, View: m.View()}
+	if out := s.w.decide(&in); out.Step != decision.StepRefuse || out.Rule != decision.RuleNoRecordCopyRuns {
 		s.failf("%v by %q", out.Step, out.Rule)
 	}
 }
 
 // lostAfter: a member loses its disk after the bootstrap: it never joins again with that identity.
 func lostAfter(s *script) {
-	s.trio().bind().written().do(move{mLose, 1, 0}).boot(1).round(1).procs(simtest.Refused, 1).by(1, decision.RuleRunning)
+	s.trio().bind().written().do(move{mLose, 1, 0}).boot(1).round(1).procs(simtest.Refused, 1).by(1, decision.RuleClusterRuns)
 	// 2 is still an agent: when it is released, it says so.
 	s.trio().bind().round(2).stages(sFree, 2).do(move{mLose, 1, 0}, move{mCrash, 0, 0}).boot(1).round(1).procs(simtest.Refused, 1)
 }

@@ -102,7 +102,7 @@ type simHost struct {
 	runs         int8
 	without      []string
 	zombie       *zombie
-	proof        *barrier.Proof
+	proof        *barrier.WithdrawalProof
 	taking       int8          // a withdrawal that has its proof, and sleeps before it takes this seed back
 	file         int8          // the snapshot that its new clusters start with; 0: none
 	old          bool          // its etcd belongs to the cluster that is replaced by a recovery
@@ -284,7 +284,7 @@ func (w *world) begin(i int8) error {
 		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
 		View: barrier.View{Plan: w.planOf(h, h.plan)},
 	}
-	in.Restoring = w.restoring(h)
+	in.SnapshotUnread = w.restoring(h)
 	out := w.decide(&in)
 	h.last = out.Rule
 	switch out.Step {
@@ -322,10 +322,11 @@ func (w *world) openBarrier(h *simHost) {
 		start.State, start.Disk = barrier.Prepared, d.id
 	case decision.DiskPending:
 		start.State, start.Disk, start.Roster = barrier.Committed, d.id, w.lives[d.life-1].roster
-	case decision.DiskNoMetadata:
+	case decision.DiskPendingNoRoster:
 		start.State, start.ClusterID = barrier.Committed, w.lives[d.life-1].cluster
-	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased, decision.DiskUsed, decision.DiskOurs, decision.DiskUnnamed,
-		decision.DiskRemoved, decision.DiskPackage, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
+	case decision.DiskEmpty, decision.DiskJoining, decision.DiskReleased,
+		decision.DiskUsedWhilePending, decision.DiskMemberData, decision.DiskUnnamed,
+		decision.DiskRemoved, decision.DiskPackageCluster, decision.DiskOtherToken, decision.DiskRecovering, decision.DiskDamaged:
 	}
 	h.routes = w.route[w.hostOf(h)]
 	w.set(h, barrier.NewMachine(start))
@@ -365,7 +366,7 @@ func (w *world) refuse(h *simHost) {
 func (w *world) set(h *simHost, m barrier.Machine) {
 	h.machine, h.known, h.answer = &m, m.String(), nil
 	h.plan = int8(slices.IndexFunc(w.plans, func(p barrier.Plan) bool { return strings.HasPrefix(m.Plan.Digest, p.Digest) }))
-	if h.disk == decision.DiskNoMetadata {
+	if h.disk == decision.DiskPendingNoRoster {
 		return // it has no answer that this edition understands
 	}
 	a := m.Answer()
@@ -511,7 +512,7 @@ func (w *world) decideFor(i int8) error {
 	v := w.viewOf(h)
 	in := decision.Input{
 		Disk: h.disk, Discovered: decision.DiscoveredNothing, Members: len(w.members[h.plan]), Policy: decision.Policy{Without: h.without},
-		Asked: v.Fresh, View: v, Restoring: w.restoring(h),
+		PeersAsked: v.Fresh, View: v, SnapshotUnread: w.restoring(h),
 	}
 	out := w.decide(&in)
 	h.last = out.Rule
@@ -712,13 +713,13 @@ func (w *world) withdraw(i int8, slow bool) error {
 	h.plan = plan
 	m = m.Observe(r, w.clock())
 	v := m.View()
-	proof := barrier.Proof{}
+	proof := barrier.WithdrawalProof{}
 	if h.proof != nil {
 		proof = *h.proof
 	}
 	proof.AddRound(&v, w.clock())
 	h.proof = &proof
-	if holds := proof.Holds() || w.rules.anyProof || w.rules.quickProof && proof.Missing == ""; !holds {
+	if holds := proof.Holds() || w.rules.anyProof || w.rules.quickProof && proof.FailureReason == ""; !holds {
 		return nil
 	}
 	h.proof = nil

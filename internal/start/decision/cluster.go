@@ -15,9 +15,9 @@ type Evidence struct {
 	Self barrier.Member
 	// NoPeerURL is set if no peer URL is configured, so that Self has only etcd's default.
 	NoPeerURL bool
-	// Known is the cluster in which this node has begun to replace its member, or whose data this
+	// ClusterOnDisk is the cluster in which this node has begun to replace its member, or whose data this
 	// run has found on the disk.
-	Known string
+	ClusterOnDisk string
 	// RemovedFrom is the cluster of a removed member whose data was moved aside here.
 	RemovedFrom string
 	// Listed are the other entries of initial-cluster. Learned are further members, which a running
@@ -81,7 +81,7 @@ func OwnCluster(e *Evidence) Ownership {
 		return ok
 	}
 	choose := func(basis Basis, clusters ...string) Ownership {
-		theirs := keep(answers, func(a barrier.EtcdAnswer) bool { return slices.Contains(clusters, a.ClusterID) })
+		theirs := filter(answers, func(a barrier.EtcdAnswer) bool { return slices.Contains(clusters, a.ClusterID) })
 		switch {
 		case len(clusters) > 1:
 			return Ownership{Basis: Ambiguous, Answers: theirs}
@@ -90,9 +90,9 @@ func OwnCluster(e *Evidence) Ownership {
 		}
 		return Ownership{Basis: basis, ClusterID: clusters[0], Answers: theirs}
 	}
-	byList := keep(listed, listsMe)
-	byCall := keep(indirect, listsMe)
-	knownAnswers := slices.Contains(clusterIDs(answers), e.Known)
+	byList := filter(listed, listsMe)
+	byCall := filter(indirect, listsMe)
+	knownAnswers := slices.Contains(clusterIDs(answers), e.ClusterOnDisk)
 	if len(byList) == 0 && len(byCall) == 0 && !knownAnswers {
 		if caller, found := e.unidentifiedCaller(); found {
 			return caller
@@ -102,21 +102,21 @@ func OwnCluster(e *Evidence) Ownership {
 		}
 	}
 	switch {
-	case e.Known != "":
-		return choose(ByDisk, e.Known)
+	case e.ClusterOnDisk != "":
+		return choose(ByDisk, e.ClusterOnDisk)
 	case len(byList) > 0:
 		return choose(ByListedEtcd, clusterIDs(byList)...)
 	}
 	unlisted := Ownership{Basis: Unrelated, Answers: answers}
 	if e.RemovedFrom != "" {
 		unlisted = choose(ByRemovedData, e.RemovedFrom)
-	} else if clusters := keep(clusterIDs(listed), e.hasMajority); len(clusters) > 0 {
+	} else if clusters := filter(clusterIDs(listed), e.hasMajority); len(clusters) > 0 {
 		unlisted = choose(ByMajority, clusters...)
 	}
 	if len(byCall) == 0 {
 		return unlisted
 	}
-	named := clusterIDs(keep(byCall, e.listsMyName))
+	named := clusterIDs(filter(byCall, e.listsMyName))
 	rival := unlisted.Basis != Unrelated && !slices.Contains(named, unlisted.ClusterID)
 	switch {
 	case rival:
@@ -131,7 +131,7 @@ func OwnCluster(e *Evidence) Ownership {
 // URL. An etcd connects only to its own members, so that etcd may still be of this node's cluster.
 func (e *Evidence) unidentifiedCaller() (result Ownership, found bool) {
 	for _, c := range e.Callers {
-		theirs := keep(e.Answers, func(a barrier.EtcdAnswer) bool { return a.ClusterID == c.Cluster })
+		theirs := filter(e.Answers, func(a barrier.EtcdAnswer) bool { return a.ClusterID == c.Cluster })
 		listsCallee := slices.ContainsFunc(theirs, func(a barrier.EtcdAnswer) bool {
 			return slices.ContainsFunc(a.Members, func(m barrier.Member) bool { return m.ID == c.To })
 		})
@@ -159,7 +159,7 @@ func (e *Evidence) listsMyName(a barrier.EtcdAnswer) bool {
 // empty disk are left out, so that several nodes can be added at once. If the list lacks members of the
 // cluster, they must be counted too: they may be a new cluster that has taken over one of its hosts.
 func (e *Evidence) hasMajority(cluster string) bool {
-	notEmpty := keep(e.Listed, func(p barrier.PeerView) bool {
+	notEmpty := filter(e.Listed, func(p barrier.PeerView) bool {
 		state := p.Last.Answer.State
 		return p.Last.Kind != barrier.Agent || (state != barrier.Waiting && state != barrier.Prepared)
 	})
@@ -168,13 +168,13 @@ func (e *Evidence) hasMajority(cluster string) bool {
 
 // hasMostOf reports whether more than half of the entries are members of a cluster.
 func (e *Evidence) hasMostOf(entries []barrier.PeerView, cluster string) bool {
-	theirs := keep(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
+	theirs := filter(etcdAnswers(e.Listed), func(a barrier.EtcdAnswer) bool { return a.ClusterID == cluster })
 	members := 0
 	for i := range entries {
 		p := &entries[i]
 		isEntry := func(m barrier.Member) bool { return hosturl.Share(m.PeerURLs, p.Member.PeerURLs) }
 		listsEntry := func(a barrier.EtcdAnswer) bool { return slices.ContainsFunc(a.Members, isEntry) }
-		runsOtherCluster := runs(p, nil) && p.Last.ClusterID != cluster
+		runsOtherCluster := runsEtcd(p, nil) && p.Last.ClusterID != cluster
 		if slices.ContainsFunc(theirs, listsEntry) && !runsOtherCluster {
 			members++
 		}
@@ -196,7 +196,7 @@ func (e *Evidence) namesAllMembers(cluster string) bool {
 // etcdAnswers are the answers of the peers that run, apart from those of a bootstrap with this node.
 func etcdAnswers(peers []barrier.PeerView) (answers []barrier.EtcdAnswer) {
 	for i := range peers {
-		if runs(&peers[i], nil) {
+		if runsEtcd(&peers[i], nil) {
 			answers = append(answers, barrier.EtcdAnswer{ProbeResult: peers[i].Last})
 		}
 	}
@@ -213,19 +213,19 @@ func clusterIDs(answers []barrier.EtcdAnswer) (ids []string) {
 	return ids
 }
 
-// keep returns the elements that pass the test, in a new slice.
-func keep[T any](list []T, test func(T) bool) []T {
+// filter returns the elements that pass the test, in a new slice.
+func filter[T any](list []T, test func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !test(x) })
 }
 
 // The rows about an empty disk whose own cluster was not found among those that run.
 const (
-	RuleOtherPeerURL     Rule = "an etcd connects for another peer URL"
-	RuleDisputed         Rule = "listed only by a doubtful caller"
-	RuleAmbiguous        Rule = "several clusters may be mine"
-	RuleUnansweredCaller Rule = "an etcd connects, and does not answer"
-	RuleUnrelatedWait    Rule = "only other clusters answer, waits"
-	RuleUnrelated        Rule = "only other clusters answer"
+	RuleOtherPeerURL         Rule = "an etcd connects for another peer URL"
+	RuleDisputedCluster      Rule = "listed only by a doubtful caller"
+	RuleAmbiguousCluster     Rule = "several clusters may be mine"
+	RuleUnansweredCaller     Rule = "an etcd connects, and does not answer"
+	RuleUnrelatedClusterWait Rule = "only other clusters answer, waits"
+	RuleUnrelatedCluster     Rule = "only other clusters answer"
 )
 
 // clusterRows act on the result of OwnCluster. The rows after them see only etcds of this node's cluster.
@@ -234,22 +234,22 @@ func clusterRows() []Row {
 	found := func(in *Input) bool { return in.Cluster.Found() }
 	joins := func(in *Input) bool { return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace }
 	row := func(rule Rule, peers, out string, when cond, step Step) Row {
-		return rowOf(rule, "empty; no discovery source", peers, out, all(on(DiskEmpty, DiskPrepared), when), step, exit.Unsafe)
+		return rowOf(rule, "empty; no discovery source", peers, out, all(diskIs(DiskEmpty, DiskPrepared), when), step, exit.Unsafe)
 	}
 	return []Row{
 		row(RuleOtherPeerURL, "an etcd has connected here for a member whose peer URL is not configured here",
 			"the disk of a member is probably lost", basis(OtherPeerURL), StepRefuse),
-		row(RuleDisputed, "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
+		row(RuleDisputedCluster, "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
 			"a human must decide, see [which cluster](join.md#which-cluster-is-this-nodes)",
 			basis(Disputed), StepRefuse),
-		row(RuleAmbiguous, "several clusters have the same claim to this node", "wait: it is unknown which one is mine",
+		row(RuleAmbiguousCluster, "several clusters have the same claim to this node", "wait: it is unknown which one is mine",
 			basis(Ambiguous), StepWait),
 		row(RuleUnansweredCaller, "an etcd has connected here and cannot be asked, or no member of my cluster answers at its URL",
 			"wait: a new cluster is never started",
-			either(basis(UnansweredCaller), all(found, not(anyPeer(runs)))), StepWait),
-		row(RuleUnrelatedWait, "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", "wait: my cluster may be down",
+			either(basis(UnansweredCaller), all(found, not(anyPeer(runsEtcd)))), StepWait),
+		row(RuleUnrelatedClusterWait, "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", "wait: my cluster may be down",
 			all(basis(Unrelated), joins), StepWait),
-		row(RuleUnrelated, "etcds answer, and none is of my cluster", "this disk does not belong to them",
+		row(RuleUnrelatedCluster, "etcds answer, and none is of my cluster", "this disk does not belong to them",
 			basis(Unrelated), StepRefuse),
 	}
 }

@@ -46,7 +46,7 @@ func TestOwnCluster(t *testing.T) {
 	moved := etcdOf("A", "m1", "m4")
 	moved.Members[0].PeerURLs = hostURLs("m1.example.org")
 	counted := at("m2", own)
-	counted.Counted = true
+	counted.OnPendingSeed = true
 	for _, tt := range []struct {
 		name    string
 		e       Evidence
@@ -55,14 +55,14 @@ func TestOwnCluster(t *testing.T) {
 	}{
 		{"nothing runs", Evidence{Listed: peers{down("m2"), empty("m3")}}, NoCluster, ""},
 		{"an etcd of this node's own bootstrap", Evidence{Listed: peers{counted}}, NoCluster, ""},
-		{"a note, and nothing runs", Evidence{Known: "A", Listed: peers{empty("m2")}}, NoCluster, ""},
+		{"a note, and nothing runs", Evidence{ClusterOnDisk: "A", Listed: peers{empty("m2")}}, NoCluster, ""},
 		{
 			"a note outranks a cluster that lists this node",
-			Evidence{Known: "B", Listed: peers{at("m3", hasOne), at("m4", own)}},
+			Evidence{ClusterOnDisk: "B", Listed: peers{at("m3", hasOne), at("m4", own)}},
 			ByDisk, "B",
 		},
-		{"a note, and another cluster has the list", Evidence{Known: "A", Listed: peers{at("m2", hasTwo), down("m3")}}, Unrelated, "A"},
-		{"a note, and its cluster connects", Evidence{Known: "A", Callers: call, Answers: answers{own}}, ByDisk, "A"},
+		{"a note, and another cluster has the list", Evidence{ClusterOnDisk: "A", Listed: peers{at("m2", hasTwo), down("m3")}}, Unrelated, "A"},
+		{"a note, and its cluster connects", Evidence{ClusterOnDisk: "A", Callers: call, Answers: answers{own}}, ByDisk, "A"},
 		{
 			"one listed etcd lists this node, and most belong to another cluster",
 			Evidence{Listed: peers{at("m2", hasTwo), at("m3", hasTwo), at("m4", own)}},

@@ -11,7 +11,7 @@ type (
 	peerCond = func(*barrier.PeerView, *Input) bool
 )
 
-func on(disks ...Disk) cond {
+func diskIs(disks ...Disk) cond {
 	return func(in *Input) bool { return slices.Contains(disks, in.Disk) }
 }
 
@@ -34,31 +34,33 @@ func not(c cond) cond { return func(in *Input) bool { return !c(in) } }
 
 func always(*Input) bool { return true }
 
-func asked(in *Input) bool { return in.Asked }
+func peersAsked(in *Input) bool { return in.PeersAsked }
 
-func restoring(in *Input) bool { return in.Restoring }
+func snapshotUnread(in *Input) bool { return in.SnapshotUnread }
 
-func askNobody(in *Input) bool { return in.Policy.AskNobody }
+func cacheMayExpire(in *Input) bool { return in.DiscoveryMayBeCached && !in.TimedOut }
 
-// taken reports whether another process answers at this member's own URL as this member.
-func taken(in *Input) bool {
+func noBarrier(in *Input) bool { return in.Policy.NoBarrier }
+
+// ownURLTaken reports whether another process answers at this member's own URL as this member.
+func ownURLTaken(in *Input) bool {
 	self := in.View.Self
 	return self == barrier.Duplicate || (self.Etcd() && self != barrier.OtherCluster)
 }
 
-// duplicate reports whether another run that is committed to the same roster answers at this member's
+// duplicateCommitted reports whether another run that is committed to the same roster answers at this member's
 // own URL.
-func duplicate(in *Input) bool {
+func duplicateCommitted(in *Input) bool {
 	return in.View.Self == barrier.Duplicate && in.View.Roster != nil && in.View.SelfLast.Answer.Roster.Equal(in.View.Roster)
 }
 
-// ownEtcd reports whether an etcd answers at this member's own URL, although none runs here.
-func ownEtcd(in *Input) bool { return in.View.Self.Etcd() }
+// etcdAtOwnURL reports whether an etcd answers at this member's own URL, although none runs here.
+func etcdAtOwnURL(in *Input) bool { return in.View.Self.Etcd() }
 
-// complete reports whether this agent's proposal has a disk for every member.
-func complete(in *Input) bool { return in.View.Roster != nil }
+// rosterComplete reports whether this agent's proposal has a disk for every member.
+func rosterComplete(in *Input) bool { return in.View.Roster != nil }
 
-func shared(in *Input) bool {
+func diskIDShared(in *Input) bool {
 	_, _, found := in.View.Roster.Shared()
 	return found
 }
@@ -90,63 +92,63 @@ func is(s barrier.PeerStatus) peerCond {
 	return func(v *barrier.PeerView, _ *Input) bool { return v.Status == s }
 }
 
-// runs reports whether the peer is an etcd that does not belong to the proposed roster.
-func runs(v *barrier.PeerView, _ *Input) bool { return v.Status.Etcd() && !v.Counted }
+// runsEtcd reports whether the peer is an etcd that does not belong to the proposed roster.
+func runsEtcd(v *barrier.PeerView, _ *Input) bool { return v.Status.Etcd() && !v.OnPendingSeed }
 
-// there reports whether the peer is an agent with the same plan that is not released yet.
-func there(v *barrier.PeerView, _ *Input) bool {
-	return v.Status.Agrees() && v.Status != barrier.IsReleased
+// atBarrier reports whether the peer is an agent with the same plan that is not released yet.
+func atBarrier(v *barrier.PeerView, _ *Input) bool {
+	return v.Status.SamePlan() && v.Status != barrier.IsReleased
 }
 
-// ofMyRoster reports whether the peer is an etcd of the proposed roster. Either it was started on a
+// etcdOfMyRoster reports whether the peer is an etcd of the proposed roster. Either it was started on a
 // pending seed, or that bootstrap is over.
-func ofMyRoster(v *barrier.PeerView, _ *Input) bool { return v.Counted }
+func etcdOfMyRoster(v *barrier.PeerView, _ *Input) bool { return v.OnPendingSeed }
 
 func agreed(v *barrier.PeerView, _ *Input) bool { return v.Agreed }
 
 func leftOut(v *barrier.PeerView, _ *Input) bool { return v.LeftOut }
 
-// outside reports whether this agent's roster omits the peer.
-func outside(v *barrier.PeerView, in *Input) bool {
+// outsideRoster reports whether this agent's roster omits the peer.
+func outsideRoster(v *barrier.PeerView, in *Input) bool {
 	return in.View.Roster.Disk(v.Member.ID) == ""
 }
 
 func committed(v *barrier.PeerView, _ *Input) bool { return v.Committed }
 
-// releasedAlike reports whether the peer is released under the same cluster ID as this disk.
-func releasedAlike(v *barrier.PeerView, in *Input) bool {
+// releasedWithMyRoster reports whether the peer is released under the same cluster ID as this disk.
+func releasedWithMyRoster(v *barrier.PeerView, in *Input) bool {
 	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Equal(in.View.Roster)
 }
 
-func waitsForMe(v *barrier.PeerView, _ *Input) bool {
+func listsMeAsUnstarted(v *barrier.PeerView, _ *Input) bool {
 	return v.Status == barrier.Unstarted && v.StableList
 }
 
-// releasedWith reports whether the peer is released under a roster that contains this disk.
-func releasedWith(v *barrier.PeerView, in *Input) bool {
+// releasedWithMyDisk reports whether the peer is released under a roster that contains this disk.
+func releasedWithMyDisk(v *barrier.PeerView, in *Input) bool {
 	return v.Status == barrier.IsReleased && v.Last.Answer.Roster.Disk(in.View.Plan.Self) == in.View.Disk
 }
 
 // awaitedEtcd reports whether a joining disk waits for that peer.
 func awaitedEtcd(v *barrier.PeerView, _ *Input) bool { return !v.Status.Etcd() }
 
-// awaited reports whether an empty disk waits for that peer.
-func awaited(v *barrier.PeerView, in *Input) bool {
+// awaitedAtBarrier reports whether an empty disk waits for that peer.
+func awaitedAtBarrier(v *barrier.PeerView, in *Input) bool {
 	if in.Disk == DiskPrepared {
 		return !v.LeftOut && !v.Agreed
 	}
-	return !v.LeftOut && !there(v, in)
+	return !v.LeftOut && !atBarrier(v, in)
 }
 
 // awaitedCommit reports whether a pending seed waits for that peer. A seed without a roster waits for
 // any of its members.
 func awaitedCommit(v *barrier.PeerView, in *Input) bool {
-	return !v.Committed && (in.View.Roster == nil || !outside(v, in))
+	return !v.Committed && (in.View.Roster == nil || !outsideRoster(v, in))
 }
 
-// badWithout reports whether --without names more than a minority, or a name that is not another
+// badWithoutFlag reports whether --without names more than a minority, or a name that is not another
 // member's.
-func badWithout(in *Input) bool {
+func badWithoutFlag(in *Input) bool {
 	names := in.Policy.Without
 	if len(names) > (in.Members-1)/2 {
 		return true

@@ -16,19 +16,19 @@ type Discovered int
 
 // What discovery has reported.
 const (
-	DiscoveredUnasked Discovered = iota // it was not asked yet
-	DiscoveredNothing                   // no complete answer; a restart does not need one
-	DiscoveredSelf                      // this node has the name that is in the data
-	DiscoveredOther                     // this node has another member's name
-	DiscoveredNobody                    // the answer is complete and does not have this node
+	DiscoveredUnasked     Discovered = iota // it was not asked yet
+	DiscoveredNothing                       // no complete answer; a restart does not need one
+	DiscoveredSelf                          // this node has the name that is in the data
+	DiscoveredAsOther                       // this node has another member's name
+	DiscoveredWithoutSelf                   // the answer is complete and does not have this node
 )
 
 // Policy is what the operator has set for bootstraps.
 type Policy struct {
-	AskNobody bool      // --bootstrap-quorum=none
-	Without   []string  // the members that a roster leaves out
-	Existing  bool      // initial-cluster-state: existing in etcd's configuration
-	IfRunning IfRunning // what an empty disk does if its cluster runs; "" is Refuse
+	NoBarrier     bool      // --bootstrap-quorum=none
+	Without       []string  // the members that a roster leaves out
+	StateExisting bool      // initial-cluster-state: existing in etcd's configuration
+	IfRunning     IfRunning // what an empty disk does if its cluster runs; "" is Refuse
 
 	// FromInitialCluster means that there is no discovery source, so the members are those of initial-cluster.
 	FromInitialCluster bool
@@ -48,21 +48,21 @@ const (
 
 // Input is everything that a decision is made from.
 type Input struct {
-	Disk       Disk
-	Discovered Discovered
-	Cached     bool // an answer without this node may be cached, and there is time to ask again
-	Members    int  // the number of members in the plan; 0 while there is no plan
-	Policy     Policy
-	Unmarked   bool // its volume lacks the file that --require-mark names, and may not be mounted yet
-	Restoring  bool // the new cluster starts with a snapshot that was not read here yet
-	Asked      bool // View comes from a round after the last step
-	View       barrier.View
-	Running    Running // what the running cluster has reported on its client port
-	Restart    Restart
-	Expired    bool // --timeout has passed
-	// SnapshotFirst is set if there is no discovery source, and the members of a new cluster depend on
+	Disk                 Disk
+	Discovered           Discovered
+	DiscoveryMayBeCached bool // an answer without this node may be cached, and there is time to ask again
+	Members              int  // the number of members in the plan; 0 while there is no plan
+	Policy               Policy
+	NoVolumeMarker       bool // its volume lacks the file that --require-mark names, and may not be mounted yet
+	SnapshotUnread       bool // the new cluster starts with a snapshot that was not read here yet
+	PeersAsked           bool // View comes from a round after the last step
+	View                 barrier.View
+	Running              Running // what the running cluster has reported on its client port
+	Restart              Restart
+	TimedOut             bool // --timeout has passed
+	// MembersFromSnapshot is set if there is no discovery source, and the members of a new cluster depend on
 	// a snapshot that was not read yet.
-	SnapshotFirst bool
+	MembersFromSnapshot bool
 	// JustBooted is set if the snapshot may come from a location, and the data volume may still be mounted.
 	JustBooted bool
 	// OtherData is set if a snapshot is to be restored, and the parent or a subdirectory has the data of an etcd.
@@ -71,10 +71,10 @@ type Input struct {
 	Cluster Basis
 	// UnlistedCaller is set if an etcd that discovery lacks lists this node's URL.
 	UnlistedCaller bool
-	// AddedForASecond is set if NeverStarted has held that long.
-	AddedForASecond bool
-	// OwnChange is set if this run, or one that was killed, has begun to change the running cluster.
-	OwnChange bool
+	// UnstartedForASecond is set if NeverStarted has held that long.
+	UnstartedForASecond bool
+	// BeganMemberChange is set if this run, or one that was killed, has begun to change the running cluster.
+	BeganMemberChange bool
 }
 
 // Step is what to do next.
@@ -111,8 +111,9 @@ func (s Step) String() string {
 	}[s]
 }
 
-// Writes reports whether a step writes to the directory.
-func (s Step) Writes() bool {
+// AdvancesSeed reports whether a step gives the disk its ID, writes a seed or releases one. Other
+// steps, such as StepStage and StepSetAside, write to the directory too.
+func (s Step) AdvancesSeed() bool {
 	return s == StepPrepare || s == StepCommit || s == StepSeedAlone || s == StepAddLearner || s == StepRelease
 }
 
@@ -132,9 +133,9 @@ type Row struct {
 	Step   Step
 	Status exit.Status // of a refusal, and of StepWait after the timeout
 
-	disk, peers, out string
-	when             cond
-	about            []peerCond
+	disk, peers, outcome string
+	when                 cond
+	about                []peerCond
 }
 
 // Table is a list of rows, of which the first match decides. Tests drop and change rows.
@@ -144,7 +145,7 @@ type Table []Row
 func rowOf(rule Rule, disk, peers, out string,
 	when cond, step Step, status exit.Status, about ...peerCond,
 ) Row {
-	return Row{Rule: rule, Step: step, Status: status, disk: disk, peers: peers, out: out, when: when, about: about}
+	return Row{Rule: rule, Step: step, Status: status, disk: disk, peers: peers, outcome: out, when: when, about: about}
 }
 
 // Decide is the whole decision: the first matching row.
@@ -163,7 +164,7 @@ func (rows Table) Decide(in *Input) Outcome {
 		switch {
 		case r.Step == StepRefuse || r.Step == StepRevoke || r.Step == StepGiveUp:
 			out.Status = r.Status
-		case r.Step == StepWait && in.Expired:
+		case r.Step == StepWait && in.TimedOut:
 			out.Step = StepRefuse
 			out.Status = r.Status
 		}

@@ -50,7 +50,7 @@ func peerStates() []barrier.PeerView {
 	}
 	leftOut := func(v *barrier.PeerView) { v.LeftOut = true }
 	agreed := func(v *barrier.PeerView) { v.Agreed = true }
-	counted := func(v *barrier.PeerView) { v.Counted = true }
+	counted := func(v *barrier.PeerView) { v.OnPendingSeed = true }
 	bound := func(v *barrier.PeerView) { v.Committed = true }
 	firm := func(v *barrier.PeerView) { v.StableList = true }
 	mine, near, far := rosterFrom("da", "db", "dc"), rosterFrom("da", "x", "dc"), rosterFrom("x", "db", "dc")
@@ -96,20 +96,20 @@ type policy struct {
 func policies() []policy {
 	return []policy{
 		{name: "all"},
-		{"none", Policy{AskNobody: true}},
-		{"existing", Policy{Existing: true}},
-		{"none, existing", Policy{AskNobody: true, Existing: true}},
+		{"none", Policy{NoBarrier: true}},
+		{"existing", Policy{StateExisting: true}},
+		{"none, existing", Policy{NoBarrier: true, StateExisting: true}},
 		{"without b", Policy{Without: []string{"b"}}},
 		{"without too many", Policy{Without: []string{"b", "c"}}},
 		{"without myself", Policy{Without: []string{"a"}}},
 		{"without a stranger", Policy{Without: []string{"x"}}},
 		{"join", Policy{IfRunning: Join}},
 		{"replace", Policy{IfRunning: Replace}},
-		{"existing, join", Policy{Existing: true, IfRunning: Join}},
+		{"existing, join", Policy{StateExisting: true, IfRunning: Join}},
 		{"etcd's list", Policy{FromInitialCluster: true}},
-		{"etcd's list, existing", Policy{FromInitialCluster: true, Existing: true}},
+		{"etcd's list, existing", Policy{FromInitialCluster: true, StateExisting: true}},
 		{"etcd's list, a restore", Policy{FromInitialCluster: true, CustomBootstrap: true}},
-		{"existing, none, replace", Policy{Existing: true, AskNobody: true, IfRunning: Replace}},
+		{"existing, none, replace", Policy{StateExisting: true, NoBarrier: true, IfRunning: Replace}},
 	}
 }
 
@@ -141,20 +141,20 @@ func expected(in *Input) (Step, exit.Status, Rule) {
 	case DiskRemoved:
 		return e.restart()
 	case DiskUnnamed:
-		return StepRefuse, 43, RuleUnnamed
-	case DiskPackage:
-		return StepRefuse, 43, RulePackage
+		return StepRefuse, 43, RuleUnnamedMember
+	case DiskPackageCluster:
+		return StepRefuse, 43, RulePackageCluster
 	case DiskOtherToken:
 		return StepRefuse, 43, RuleOtherToken
-	case DiskUsed, DiskOurs:
+	case DiskUsedWhilePending, DiskMemberData:
 		return e.data()
 	case DiskReleased:
 		own := in.View.Self == barrier.Duplicate && len(in.View.Roster) > 0 && slices.Equal(in.View.SelfLast.Answer.Roster, in.View.Roster)
 		if e.seen[barrier.Started] || own {
-			return StepRevoke, 42, RuleContradicted
+			return StepRevoke, 42, RuleReleaseContradicted
 		}
 		return StepKeep, 0, RuleHandOver
-	case DiskPending, DiskNoMetadata:
+	case DiskPending, DiskPendingNoRoster:
 		return e.pending()
 	case DiskJoining:
 		return e.joining()
@@ -200,12 +200,12 @@ func (e *expectation) peer(p *barrier.PeerView) {
 			mySeat = s.Disk
 		}
 	}
-	count(&e.counted, p.Counted)
-	count(&e.uncounted, etcd && !p.Counted)
+	count(&e.counted, p.OnPendingSeed)
+	count(&e.uncounted, etcd && !p.OnPendingSeed)
 	for _, m := range p.Last.Members {
-		count(&e.added, etcd && !p.Counted && m.Learner && m.Name == "" && !m.Started)
+		count(&e.added, etcd && !p.OnPendingSeed && m.Learner && m.Name == "" && !m.Started)
 	}
-	if list := p.Last.Members; etcd && !p.Counted && len(list) > 0 { // each list begins with me
+	if list := p.Last.Members; etcd && !p.OnPendingSeed && len(list) > 0 { // each list begins with me
 		count(&e.listStarted, list[0].Started)
 		count(&e.listUnstarted, !list[0].Started)
 		if len(list) > len(e.longest) {
@@ -224,7 +224,7 @@ func (e *expectation) peer(p *barrier.PeerView) {
 }
 
 func (e *expectation) wait(status exit.Status, rule Rule) (Step, exit.Status, Rule) {
-	if e.in.Expired {
+	if e.in.TimedOut {
 		return StepRefuse, status, rule
 	}
 	return StepWait, 0, rule
@@ -234,18 +234,18 @@ func (e *expectation) data() (Step, exit.Status, Rule) {
 	switch e.in.Discovered {
 	case DiscoveredUnasked:
 		return StepFind, 0, RuleDiscover
-	case DiscoveredOther:
+	case DiscoveredAsOther:
 		return StepRefuse, 43, RuleForeignDisk
-	case DiscoveredNobody:
-		if !e.in.Asked {
-			return StepProbe, 0, RuleNobodyProbe
+	case DiscoveredWithoutSelf:
+		if !e.in.PeersAsked {
+			return StepProbe, 0, RuleNoRecordProbe
 		}
 		s := e.in.View.Self
 		if s == barrier.Duplicate || s > barrier.OtherCluster && s <= barrier.Removed {
-			if e.in.Cached && !e.in.Expired {
-				return StepAwaitDiscovery, 0, RuleNobodyCached
+			if e.in.DiscoveryMayBeCached && !e.in.TimedOut {
+				return StepAwaitDiscovery, 0, RuleNoRecordCached
 			}
-			return StepRefuse, 43, RuleNobodyTwice
+			return StepRefuse, 43, RuleNoRecordCopyRuns
 		}
 	case DiscoveredNothing, DiscoveredSelf:
 	}
@@ -255,7 +255,7 @@ func (e *expectation) data() (Step, exit.Status, Rule) {
 func (e *expectation) restart() (Step, exit.Status, Rule) {
 	r := e.in.Restart
 	switch {
-	case r.Due:
+	case r.MustAskPeers:
 		return StepAskPeers, 0, RuleRestartAsk
 	case r.Verdict == verdict.Removed && r.Rejoin == RejoinNow:
 		return StepSetAside, 0, RuleRejoin
@@ -265,7 +265,7 @@ func (e *expectation) restart() (Step, exit.Status, Rule) {
 		return StepRefuse, 43, RuleRemovedDisk
 	case r.Verdict == verdict.Removed:
 		return StepRefuse, 43, RuleRemovedWhileDown
-	case r.Verdict == verdict.Duplicate && e.in.Cached && !e.in.Expired:
+	case r.Verdict == verdict.Duplicate && e.in.DiscoveryMayBeCached && !e.in.TimedOut:
 		return StepAwaitDiscovery, 0, RuleCopyCached
 	case r.Verdict == verdict.Duplicate:
 		return StepRefuse, 43, RuleCopyRuns
@@ -276,34 +276,34 @@ func (e *expectation) restart() (Step, exit.Status, Rule) {
 	case r.Verdict == verdict.Replaced:
 		return StepRefuse, 43, RuleClusterReplaced
 	}
-	return StepKeep, 0, RuleKeep
+	return StepKeep, 0, RuleKeepData
 }
 
 func (e *expectation) pending() (Step, exit.Status, Rule) {
 	in, second := e.in, e.in.Disk == DiskPending
 	switch {
-	case in.Policy.AskNobody && second:
-		return StepRefuse, 20, RulePendingNone
-	case in.Policy.AskNobody:
-		return StepRelease, 0, RuleNoRosterNone
+	case in.Policy.NoBarrier && second:
+		return StepRefuse, 20, RulePendingNoBarrier
+	case in.Policy.NoBarrier:
+		return StepRelease, 0, RuleNoRosterNoBarrier
 	case in.Discovered == DiscoveredUnasked:
 		return StepFind, 0, RuleDiscover
-	case in.Discovered == DiscoveredOther:
+	case in.Discovered == DiscoveredAsOther:
 		return StepRefuse, 43, RuleForeignDisk
-	case !in.Asked:
-		return StepOpenBarrier, 0, RulePendingAsk
+	case !in.PeersAsked:
+		return StepOpenBarrier, 0, RulePendingOpenBarrier
 	case e.seen[barrier.Started]:
 		return StepRefuse, 42, RuleRanOnCopy
 	case e.seen[barrier.Removed]:
-		return StepRefuse, 42, RuleRemoved
+		return StepRefuse, 42, RuleRemovedWhilePending
 	case second && e.all && e.notBound == 0:
 		return StepRelease, 0, RuleAllCommitted
 	case second && e.mineReleased > 0:
-		return StepRelease, 0, RuleReleased
+		return StepRelease, 0, RulePeerReleased
 	case e.waitsForMe > 0:
-		return StepRelease, 0, RuleUnstarted
+		return StepRelease, 0, RuleListedAsUnstarted
 	case e.seen[barrier.OtherCluster]:
-		return e.wait(42, RuleOtherRuns)
+		return e.wait(42, RuleOtherClusterRuns)
 	}
 	return e.wait(34, RulePendingWait)
 }
@@ -319,79 +319,79 @@ func (e *expectation) unbound() (Step, exit.Status, Rule) {
 		twice[s.Disk]++
 		most = max(most, twice[s.Disk])
 	}
-	alone := in.Members == 1 && !in.SnapshotFirst && !in.Policy.Existing
+	alone := in.Members == 1 && !in.MembersFromSnapshot && !in.Policy.StateExisting
 	switch {
-	case in.Unmarked:
-		return e.wait(42, RuleUnmarked)
+	case in.NoVolumeMarker:
+		return e.wait(42, RuleNoVolumeMarker)
 	case in.Members == 0:
-		return StepFind, 0, RulePlan
+		return StepFind, 0, RuleFindPlan
 	case in.UnlistedCaller:
 		return StepRefuse, 42, RuleUnlistedCaller
-	case in.Policy.AskNobody && !in.Policy.Existing:
-		return StepSeedAlone, 0, RuleNone
+	case in.Policy.NoBarrier && !in.Policy.StateExisting:
+		return StepSeedAlone, 0, RuleNoBarrier
 	case alone && in.OtherData && !in.JustBooted:
 		return StepRefuse, 42, RuleOtherDataAlone
-	case alone && in.Restoring:
-		return StepStage, 0, RuleStageAlone
+	case alone && in.SnapshotUnread:
+		return StepStage, 0, RuleStageSnapshotAlone
 	case alone && in.JustBooted:
 		return e.wait(34, RuleJustBootedAlone)
 	case alone:
-		return StepSeedAlone, 0, RuleAlone
-	case wrong && !in.SnapshotFirst:
-		return StepRefuse, 20, RuleWithout
-	case !in.Asked:
-		return StepOpenBarrier, 0, RuleAsk
+		return StepSeedAlone, 0, RuleSeedAlone
+	case wrong && !in.MembersFromSnapshot:
+		return StepRefuse, 20, RuleBadWithoutFlag
+	case !in.PeersAsked:
+		return StepOpenBarrier, 0, RuleOpenBarrier
 	case v.Self >= barrier.OtherCluster && v.Self <= barrier.Removed:
-		return StepRefuse, 42, RuleOwnEtcd
+		return StepRefuse, 42, RuleEtcdAtOwnURL
 	case in.Cluster == OtherPeerURL:
 		return StepRefuse, 42, RuleOtherPeerURL
 	case in.Cluster == Disputed:
-		return StepRefuse, 42, RuleDisputed
+		return StepRefuse, 42, RuleDisputedCluster
 	case in.Cluster == Ambiguous:
-		return e.wait(42, RuleAmbiguous)
+		return e.wait(42, RuleAmbiguousCluster)
 	case in.Cluster == Unrelated && in.Policy.IfRunning != "":
-		return e.wait(42, RuleUnrelatedWait)
+		return e.wait(42, RuleUnrelatedClusterWait)
 	case in.Cluster == Unrelated:
-		return StepRefuse, 42, RuleUnrelated
+		return StepRefuse, 42, RuleUnrelatedCluster
 	case in.Cluster == UnansweredCaller, in.Cluster != NoCluster && e.uncounted == 0:
 		return e.wait(42, RuleUnansweredCaller)
-	case in.Policy.FromInitialCluster && !in.OwnChange && e.listUnstarted > 0:
+	case in.Policy.FromInitialCluster && !in.BeganMemberChange && e.listUnstarted > 0:
 		agree := e.listStarted == 0 && (e.stock == 0 || e.stock == e.listUnstarted)
-		if othersPublished := len(e.longest) < 3; agree && (in.AddedForASecond || othersPublished) {
+		if othersPublished := len(e.longest) < 3; agree && (in.UnstartedForASecond || othersPublished) {
 			if in.Policy.CustomBootstrap && e.stock > 0 {
 				return StepRefuse, 42, RuleStockBootstrap
 			}
-			return StepKeep, 0, RuleAdded
+			return StepKeep, 0, RuleAddedByHand
 		}
-		return e.wait(34, RuleAddedWait)
+		return e.wait(34, RuleAddedByHandWait)
 	case e.uncounted > 0:
 		return e.running()
-	case in.SnapshotFirst:
+	case in.MembersFromSnapshot:
 		return StepStage, 0, RuleSnapshotFirst
-	case in.Policy.Existing && in.Policy.IfRunning == "" && !in.Policy.FromInitialCluster:
-		return StepRefuse, 42, RuleExisting
-	case in.Policy.Existing:
-		return e.wait(34, RuleToJoin)
+	case in.Policy.StateExisting && in.Policy.IfRunning == "" && !in.Policy.FromInitialCluster:
+		return StepRefuse, 42, RuleStateExistingRefuse
+	case in.Policy.StateExisting:
+		return e.wait(34, RuleStateExistingWait)
 	case hasID && e.myDiskReleased > 0 && e.counted > 0:
-		return e.wait(42, RuleEarly)
+		return e.wait(42, RuleEtcdOnPendingSeed)
 	case hasID && e.myDiskReleased > 0:
 		return StepRefuse, 42, RuleDiskIDTaken
 	case e.seen[barrier.IsReleased]:
 		return StepRefuse, 42, RuleBootstrappedWithout
 	case hasID && most > 1:
-		return StepRefuse, 20, RuleShared
+		return StepRefuse, 20, RuleSharedDiskID
 	case in.OtherData:
 		return e.wait(42, RuleOtherData)
-	case in.Restoring:
-		return StepStage, 0, RuleStage
+	case in.SnapshotUnread:
+		return StepStage, 0, RuleStageSnapshot
 	case in.JustBooted, e.justBooted > 0:
 		return e.wait(34, RuleJustBooted)
 	case hasID && len(v.Roster) > 0 && e.all && e.notAgreed == 0:
 		return StepCommit, 0, RuleAllAgree
 	case !hasID && e.all && e.notThere == 0:
-		return StepPrepare, 0, RuleAllThere
+		return StepPrepare, 0, RuleAllPeersPresent
 	}
-	return e.wait(34, RuleWait)
+	return e.wait(34, RuleWaitForPeers)
 }
 
 // product has every input as a number whose digits have different bases.
@@ -450,24 +450,24 @@ func (p *product) at(n int) *Input {
 	}
 	// Few rows depend on these, so they vary along with the digits instead of multiplying the product.
 	k := n / 97
-	check := Restart{Due: k%7 == 0, Verdict: verdict.Verdict(k / 7 % int(verdict.Removed+1)), Rejoin: Rejoin(k / 42 % 3)}
+	check := Restart{MustAskPeers: k%7 == 0, Verdict: verdict.Verdict(k / 7 % int(verdict.Removed+1)), Rejoin: Rejoin(k / 42 % 3)}
 	digit := func(base int) int {
 		d := n % base
 		n /= base
 		return d
 	}
 	in := &p.in
-	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), Asked: digit(2) == 0, Expired: digit(2) == 0}
+	*in = Input{Disk: Disk(digit(int(DiskDamaged + 1))), Discovered: Discovered(digit(6)), PeersAsked: digit(2) == 0, TimedOut: digit(2) == 0}
 	in.Restart, in.UnlistedCaller = check, k%29 == 0
-	in.AddedForASecond, in.OwnChange = k%5 == 0, k%11 < 3
-	in.SnapshotFirst = k%13 < 2
+	in.UnstartedForASecond, in.BeganMemberChange = k%5 == 0, k%11 < 3
+	in.MembersFromSnapshot = k%13 < 2
 	in.JustBooted = k%19 < 3
 	in.OtherData = k%23 < 3
 	if k%17 < 4 {
 		in.Cluster = Basis(k / 17 % int(OtherPeerURL+1))
 	}
-	if in.Discovered > DiscoveredNobody {
-		in.Discovered, in.Cached = DiscoveredNobody, true
+	if in.Discovered > DiscoveredWithoutSelf {
+		in.Discovered, in.DiscoveryMayBeCached = DiscoveredWithoutSelf, true
 	}
 	for i := range p.two {
 		p.two[i] = p.peers[digit(len(p.peers))]
@@ -479,8 +479,8 @@ func (p *product) at(n int) *Input {
 	in.View = barrier.View{Plan: p.plan, Disk: "da", Roster: p.rosters[digit(len(p.rosters))], Self: o.standing, Peers: p.two[:]}
 	in.Members = p.members[digit(len(p.members))]
 	in.Running = p.running[digit(len(p.running))]
-	in.Unmarked = p.unmarked[digit(len(p.unmarked))]
-	in.Restoring = p.restoring[digit(len(p.restoring))]
+	in.NoVolumeMarker = p.unmarked[digit(len(p.unmarked))]
+	in.SnapshotUnread = p.restoring[digit(len(p.restoring))]
 	if in.Members < 3 {
 		in.View.Peers = nil
 	}
@@ -608,7 +608,7 @@ func TestDecideMinority(t *testing.T) {
 			if k > most {
 				want = StepRefuse
 			}
-			in := Input{Members: members, Policy: Policy{Without: names[:k]}, Asked: true, View: barrier.View{Plan: plan, Peers: view}}
+			in := Input{Members: members, Policy: Policy{Without: names[:k]}, PeersAsked: true, View: barrier.View{Plan: plan, Peers: view}}
 			if got := Decide(in); got.Step != want {
 				t.Errorf("%d members, without %d: got %v (%s), want %v", members, k, got.Step, got.Rule, want)
 			}
@@ -620,9 +620,9 @@ func TestDecideMinority(t *testing.T) {
 func TestDecideMissingPeer(t *testing.T) {
 	plan := abc()
 	one := []barrier.PeerView{{Member: plan.Members[1], Status: barrier.IsPrepared, Agreed: true, Committed: true}}
-	for disk, want := range map[Disk]Rule{DiskEmpty: RuleWait, DiskPrepared: RuleWait, DiskPending: RulePendingWait} {
+	for disk, want := range map[Disk]Rule{DiskEmpty: RuleWaitForPeers, DiskPrepared: RuleWaitForPeers, DiskPending: RulePendingWait} {
 		in := Input{
-			Disk: disk, Discovered: DiscoveredNothing, Members: 3, Asked: true,
+			Disk: disk, Discovered: DiscoveredNothing, Members: 3, PeersAsked: true,
 			View: barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: one},
 		}
 		if got := Decide(in); got.Rule != want {
@@ -651,7 +651,7 @@ func TestDecideAbout(t *testing.T) {
 		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
 		{
 			"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
-			func(b, _ *barrier.PeerView) { b.Counted, b.Agreed = true, true },
+			func(b, _ *barrier.PeerView) { b.OnPendingSeed, b.Agreed = true, true },
 			[]string{"c"},
 		},
 		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
@@ -669,7 +669,7 @@ func TestDecideAbout(t *testing.T) {
 				tt.change(&b, &c)
 			}
 			v := barrier.View{Plan: plan, Disk: "da", Roster: rosterFrom("da", "db", "dc"), Peers: []barrier.PeerView{b, c}}
-			out := Decide(Input{Disk: tt.disk, Discovered: DiscoveredNothing, Members: 3, Asked: true, View: v})
+			out := Decide(Input{Disk: tt.disk, Discovered: DiscoveredNothing, Members: 3, PeersAsked: true, View: v})
 			var got []string
 			for _, p := range out.Peers {
 				got = append(got, p.Member.Name)
@@ -713,7 +713,7 @@ func markdown() string {
 			StepAskPeers, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
 			status = "(continues)"
 		}
-		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.out, status)
+		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.outcome, status)
 	}
 	return b.String()
 }

@@ -5,20 +5,20 @@ type Disk int
 
 // What a data directory has.
 const (
-	DiskEmpty      Disk = iota // no data of etcd, and no disk ID
-	DiskPrepared               // a disk ID and nothing more
-	DiskPending                // a seed that is committed to a roster and not released; no etcd has run on it
-	DiskNoMetadata             // a pending seed in the older format, which has no roster
-	DiskJoining                // the pending seed of a member that a running cluster has added; no etcd has run on it
-	DiskReleased               // a seed that this run has released
-	DiskUsed                   // a pending seed, but an etcd has run on it
-	DiskOurs                   // complete data that names its member
-	DiskUnnamed                // complete data without an entry for its own member
-	DiskRemoved                // the data of a member that was removed
-	DiskPackage                // the one-member cluster of a distribution's package, although more members are expected
-	DiskOtherToken             // a pending seed for another initial-cluster-token
-	DiskRecovering             // a committed recovery next to the data that it will replace
-	DiskDamaged                // half-written, mixed or corrupt data
+	DiskEmpty            Disk = iota // no data of etcd, and no disk ID
+	DiskPrepared                     // a disk ID and nothing more
+	DiskPending                      // a seed that is committed to a roster and not released; no etcd has run on it
+	DiskPendingNoRoster              // a pending seed in the older format, which has no roster
+	DiskJoining                      // the pending seed of a member that a running cluster has added; no etcd has run on it
+	DiskReleased                     // a seed that this run has released
+	DiskUsedWhilePending             // a pending seed, but an etcd has run on it
+	DiskMemberData                   // complete data that names its member
+	DiskUnnamed                      // complete data without an entry for its own member
+	DiskRemoved                      // the data of a member that was removed
+	DiskPackageCluster               // the one-member cluster of a distribution's package, although more members are expected
+	DiskOtherToken                   // a pending seed for another initial-cluster-token
+	DiskRecovering                   // a committed recovery next to the data that it will replace
+	DiskDamaged                      // half-written, mixed or corrupt data
 )
 
 func (d Disk) String() string {

@@ -13,37 +13,37 @@ import (
 
 // The rows about a member that an operator has added to a running cluster.
 const (
-	RuleStockBootstrap Rule = "stock members bootstrap without my restore or authentication"
-	RuleAdded          Rule = "added by hand, etcd joins by itself"
-	RuleAddedWait      Rule = "added by hand, the list may be old"
-	RuleVoterOwed      Rule = "a voter was added for me, and the quorum needs it"
+	RuleStockBootstrap        Rule = "stock members bootstrap without my restore or authentication"
+	RuleAddedByHand           Rule = "added by hand, etcd joins by itself"
+	RuleAddedByHandWait       Rule = "added by hand, the list may be old"
+	RuleQuorumNeedsAddedVoter Rule = "a voter was added for me, and the quorum needs it"
 )
 
 // addedRows let etcd join under an ID that has never been used. They apply only without a discovery
 // source, where the operator manages the members as with stock etcd.
 func addedRows() []Row {
-	byHand := all(on(DiskEmpty, DiskPrepared), func(in *Input) bool { return in.Policy.FromInitialCluster && !in.OwnChange })
+	byHand := all(diskIs(DiskEmpty, DiskPrepared), func(in *Input) bool { return in.Policy.FromInitialCluster && !in.BeganMemberChange })
 	settled := func(in *Input) bool {
 		_, ok := NeverStarted(&in.View)
-		return ok && (in.AddedForASecond || othersPublished(&in.View))
+		return ok && (in.UnstartedForASecond || othersPublished(&in.View))
 	}
 	unstarted := func(v *barrier.PeerView, in *Input) bool {
 		me, listed := barrier.EtcdAnswer{ProbeResult: v.Last}.MemberAt(in.View.Plan.Me().PeerURLs)
-		return runs(v, in) && listed && !me.Started
+		return runsEtcd(v, in) && listed && !me.Started
 	}
 	customBootstrap := func(in *Input) bool { return in.Policy.CustomBootstrap }
 	return []Row{
 		rowOf(RuleStockBootstrap, "empty; no discovery source; a restore or `--enable-auth` is set",
 			"as in the next row, and stock etcd has bootstrapped that cluster with me in its list",
 			"that bootstrap would ignore the setting",
-			all(byHand, customBootstrap, settled, inStockBootstrap), StepRefuse, exit.Unsafe, runs),
-		rowOf(RuleAdded, "empty; no discovery source",
+			all(byHand, customBootstrap, settled, inStockBootstrap), StepRefuse, exit.Unsafe, runsEtcd),
+		rowOf(RuleAddedByHand, "empty; no discovery source",
 			"each etcd that lists me has me as never started: for a second, or once where all others have published; etcdinit has not added me",
 			"etcd joins by itself under that ID; nothing is added or promoted",
-			all(byHand, settled), StepKeep, 0, runs),
-		rowOf(RuleAddedWait, "empty; no discovery source", "the same only just now, or by only some of them",
+			all(byHand, settled), StepKeep, 0, runsEtcd),
+		rowOf(RuleAddedByHandWait, "empty; no discovery source", "the same only just now, or by only some of them",
 			"wait: an etcd that lags behind or is starting has an old list",
-			all(byHand, anyPeer(unstarted)), StepWait, exit.Disagree, runs),
+			all(byHand, anyPeer(unstarted)), StepWait, exit.Disagree, runsEtcd),
 	}
 }
 
@@ -54,7 +54,7 @@ func NeverStarted(v *barrier.View) (answer barrier.EtcdAnswer, ok bool) {
 	for i := range v.Peers {
 		this := barrier.EtcdAnswer{ProbeResult: v.Peers[i].Last}
 		me, listed := this.MemberAt(v.Plan.Me().PeerURLs)
-		if !listed || !runs(&v.Peers[i], nil) {
+		if !listed || !runsEtcd(&v.Peers[i], nil) {
 			continue
 		}
 		contradictsEarlier := ok && (me.ID != id || this.ClusterID != answer.ClusterID)

@@ -8,9 +8,9 @@ import (
 // Restart is the state of the check that asks the peers before etcd opens existing data. The zero
 // value lets etcd start.
 type Restart struct {
-	Due     bool // the peers must be asked first
-	Verdict verdict.Verdict
-	Rejoin  Rejoin
+	MustAskPeers bool // the peers must be asked first
+	Verdict      verdict.Verdict
+	Rejoin       Rejoin
 }
 
 // Rejoin says whether data that can never run again may be moved aside, so that the node joins anew.
@@ -38,17 +38,16 @@ const (
 
 // restartRows act on the result of package verdict.
 func restartRows() []Row {
-	data := on(DiskUsed, DiskOurs)
-	anyData := on(DiskUsed, DiskOurs, DiskRemoved)
+	data := diskIs(DiskUsedWhilePending, DiskMemberData)
+	anyData := diskIs(DiskUsedWhilePending, DiskMemberData, DiskRemoved)
 	found := func(v verdict.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
 	rejoin := func(r Rejoin) cond { return func(in *Input) bool { return in.Restart.Rejoin == r } }
-	cached := func(in *Input) bool { return in.Cached && !in.Expired }
 	return []Row{
 		rowOf(RuleRestartAsk, "data, also of a removed member that may join again", "not asked yet; `--restart-check=all`",
 			"they are asked once, see [the restart check](restart.md)",
-			all(anyData, func(in *Input) bool { return in.Restart.Due }), StepAskPeers, 0),
+			all(anyData, func(in *Input) bool { return in.Restart.MustAskPeers }), StepAskPeers, 0),
 		rowOf(RuleCopyCached, "data", "this member answers at its own URL, for less than the records' TTL", "they are asked again",
-			all(data, found(verdict.Duplicate), cached), StepAwaitDiscovery, 0),
+			all(data, found(verdict.Duplicate), cacheMayExpire), StepAwaitDiscovery, 0),
 		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",
 			all(data, found(verdict.Duplicate)), StepRefuse, exit.Foreign),
 		rowOf(RuleRejoin, "data", "the removal of this member is proven, a quorum reports it, and it may join again",

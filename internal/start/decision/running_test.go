@@ -10,49 +10,49 @@ import (
 func runnings() []Running {
 	list := []Running{
 		{},
-		{Asked: true, Denied: true},
-		{Asked: true, Retryable: true, Mine: NewLearner, OnDisk: true},
-		{Asked: true, Several: true, Mine: OldVoter},
-		{Invited: true},
-		{Asked: true, Invited: true},
-		{Asked: true, Invited: true, Mine: OldLearner},
-		{Asked: true, BehindSnapshot: true},
-		{Asked: true, BehindSnapshot: true, Dead: true},
-		{Asked: true, Dead: true},
-		{Asked: true, Dead: true, Retryable: true},
-		{Asked: true, Dead: true, Mine: OldVoter},
-		{Asked: true, UnknownMembers: true},
-		{Asked: true, UnknownMembers: true, Recent: true},
-		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true},
-		{Asked: true, Mine: OldLearner, OnDisk: true, Ours: true, Answers: true},
-		{Asked: true, Mine: OldVoter, OnDisk: true, Ours: true},
-		{Asked: true, WrongVersion: true},
-		{Asked: true, UnknownMembers: true, WrongVersion: true, Mine: OldVoter, Few: true},
-		{Asked: true, Mine: OldVoter, Few: true, Healthy: true, GraceElapsed: true},
-		{Asked: true, Mine: OldVoter},
-		{Asked: true, Mine: OldVoter, GraceElapsed: true},
-		{Asked: true, Mine: OldVoter, Healthy: true},
-		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true},
-		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Full: true},
-		{Asked: true, Mine: OldVoter, Healthy: true, Full: true},
-		{Asked: true, Mine: NewLearner, Retryable: true, Full: true},
-		{Asked: true, Mine: NewLearner, Retryable: true, WrongVersion: true},
-		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 4, OthersLost: 1},
-		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 5, OthersLost: 1},
-		{Asked: true, Mine: OldVoter, Healthy: true, GraceElapsed: true, Voters: 6, OthersLost: 2},
-		{Asked: true, JustRemoved: true, Voters: 4, OthersLost: 1},
-		{Asked: true, JustRemoved: true, Voters: 3},
-		{Asked: true, Voters: 4, OthersLost: 1},
-		{Asked: true, Mine: OldLearner, Answers: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Localhost: true, Proved: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, Late: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Proved: true, CanCopy: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, CanCopy: true},
-		{Asked: true, Mine: NewLearner, OnDisk: true, Late: true},
+		{Polled: true, AccessDenied: true},
+		{Polled: true, Retryable: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true},
+		{Polled: true, SeveralClusters: true, OwnEntry: StartedVoter},
+		{LearnerAddedByHand: true},
+		{Polled: true, LearnerAddedByHand: true},
+		{Polled: true, LearnerAddedByHand: true, OwnEntry: StartedLearner},
+		{Polled: true, BehindSnapshot: true},
+		{Polled: true, BehindSnapshot: true, BlockedByDeadLearner: true},
+		{Polled: true, BlockedByDeadLearner: true},
+		{Polled: true, BlockedByDeadLearner: true, Retryable: true},
+		{Polled: true, BlockedByDeadLearner: true, OwnEntry: StartedVoter},
+		{Polled: true, UnknownMembers: true},
+		{Polled: true, UnknownMembers: true, UnknownMembersAreNew: true},
+		{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true},
+		{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true, OwnEntryAnswers: true},
+		{Polled: true, OwnEntry: StartedVoter, OwnEntryMatchesDisk: true, SeedReleased: true},
+		{Polled: true, WrongVersion: true},
+		{Polled: true, UnknownMembers: true, WrongVersion: true, OwnEntry: StartedVoter, TooFewVoters: true},
+		{Polled: true, OwnEntry: StartedVoter, TooFewVoters: true, OthersHealthy: true, GraceElapsed: true},
+		{Polled: true, OwnEntry: StartedVoter},
+		{Polled: true, OwnEntry: StartedVoter, GraceElapsed: true},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, OverLocalQuota: true},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, OverLocalQuota: true},
+		{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, OverLocalQuota: true},
+		{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, WrongVersion: true},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 4, OthersLost: 1},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 5, OthersLost: 1},
+		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 6, OthersLost: 2},
+		{Polled: true, OwnVoterJustRemoved: true, Voters: 4, OthersLost: 1},
+		{Polled: true, OwnVoterJustRemoved: true, Voters: 3},
+		{Polled: true, Voters: 4, OthersLost: 1},
+		{Polled: true, OwnEntry: StartedLearner, OwnEntryAnswers: true},
+		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, MembersOnLocalhost: true, QuorumConnected: true},
+		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, ConnectTimedOut: true},
+		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, CanCopyDatabase: true},
+		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, CanCopyDatabase: true},
+		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, ConnectTimedOut: true},
 	}
-	for mine := Absent; mine <= OldVoter; mine++ {
-		list = append(list, Running{Asked: true, Mine: mine}, Running{Asked: true, Mine: mine, OnDisk: true},
-			Running{Asked: true, Mine: mine, Full: true})
+	for mine := NoEntry; mine <= StartedVoter; mine++ {
+		list = append(list, Running{Polled: true, OwnEntry: mine}, Running{Polled: true, OwnEntry: mine, OwnEntryMatchesDisk: true},
+			Running{Polled: true, OwnEntry: mine, OverLocalQuota: true})
 	}
 	return list
 }
@@ -60,85 +60,85 @@ func runnings() []Running {
 // running: an etcd runs that does not belong to the roster that I propose.
 func (e *expectation) running() (Step, exit.Status, Rule) {
 	r, join, replace := &e.in.Running, e.in.Policy.IfRunning != "", e.in.Policy.IfRunning == Replace
-	unwanted := !join && !r.Invited && e.added == 0
+	unwanted := !join && !r.LearnerAddedByHand && e.added == 0
 	if secondVoter := len(e.longest) == 2 && e.listStarted == 0; secondVoter && (unwanted || r.Retryable) {
-		return StepRefuse, 42, RuleVoterOwed
+		return StepRefuse, 42, RuleQuorumNeedsAddedVoter
 	}
 	if unwanted {
-		return StepRefuse, 42, RuleRunning
+		return StepRefuse, 42, RuleClusterRuns
 	}
 	if e.in.View.Self == barrier.Duplicate {
-		return e.wait(34, RuleDuplicate)
+		return e.wait(34, RuleDuplicateAgent)
 	}
-	if !r.Asked {
-		return StepPoll, 0, RulePoll
+	if !r.Polled {
+		return StepPoll, 0, RulePollCluster
 	}
-	if r.Several {
-		return e.wait(42, RuleSeveral)
+	if r.SeveralClusters {
+		return e.wait(42, RuleSeveralClusters)
 	}
-	if r.Denied {
-		return StepRefuse, 20, RuleDenied
+	if r.AccessDenied {
+		return StepRefuse, 20, RuleAccessDenied
 	}
 	if r.BehindSnapshot {
 		return e.wait(42, RuleBehindSnapshot)
 	}
-	if r.Dead && join {
-		return StepRemoveLearner, 0, RuleDead
+	if r.BlockedByDeadLearner && join {
+		return StepRemoveLearner, 0, RuleRemoveDeadLearner
 	}
-	if r.Retryable && !r.WrongVersion && !r.Full {
+	if r.Retryable && !r.WrongVersion && !r.OverLocalQuota {
 		return e.wait(34, RuleRetryable)
 	}
 	switch {
-	case r.Mine == NewVoter:
-		return StepRefuse, 42, RuleNewVoter
-	case r.Mine == OldVoter && !replace:
-		return StepRefuse, 42, RuleLost
-	case r.UnknownMembers && r.Recent:
+	case r.OwnEntry == UnstartedVoter:
+		return StepRefuse, 42, RuleUnstartedVoter
+	case r.OwnEntry == StartedVoter && !replace:
+		return StepRefuse, 42, RuleVoterDiskLost
+	case r.UnknownMembers && r.UnknownMembersAreNew:
 		return e.wait(40, RuleStaleDiscovery)
 	case r.UnknownMembers:
 		return StepRefuse, 40, RuleUnknownMembers
 	case r.WrongVersion:
 		return StepRefuse, 20, RuleWrongVersion
 	}
-	switch r.Mine {
-	case OldVoter:
+	switch r.OwnEntry {
+	case StartedVoter:
 		switch {
-		case r.Few:
-			return StepRefuse, 42, RuleFew
-		case r.Full:
-			return StepRefuse, 20, RuleQuota
+		case r.TooFewVoters:
+			return StepRefuse, 42, RuleTooFewVoters
+		case r.OverLocalQuota:
+			return StepRefuse, 20, RuleOverLocalQuota
 		case r.OthersLost > 0 && (r.Voters < 5 || 2*(r.OthersLost+1) >= r.Voters):
-			return e.wait(34, RuleTooManyLost)
-		case !r.Healthy:
-			return e.wait(34, RuleUnhealthy)
+			return e.wait(34, RuleTooManyDisksLost)
+		case !r.OthersHealthy:
+			return e.wait(34, RuleOthersUnhealthy)
 		case !r.GraceElapsed:
 			return e.wait(34, RuleGracePeriod)
 		}
 		return e.admit(RuleReplaceLostVoter)
-	case OldLearner:
+	case StartedLearner:
 		switch {
-		case r.Answers:
+		case r.OwnEntryAnswers:
 			return StepRefuse, 42, RuleLearnerRuns
 		case !join:
-			return StepRefuse, 42, RuleLearnerRefuse
+			return StepRefuse, 42, RuleLearnerDiskLost
 		}
-		return e.admit(RuleLearnerLost)
-	case NewLearner:
-		return e.admit(RuleTaken)
-	case Absent, NewVoter:
+		return e.admit(RuleReplaceLostLearner)
+	case UnstartedLearner:
+		return e.admit(RuleLearnerAddedByHand)
+	case NoEntry, UnstartedVoter:
 	}
-	if !join && !r.Invited {
-		return StepRefuse, 42, RuleUnlisted
+	if !join && !r.LearnerAddedByHand {
+		return StepRefuse, 42, RuleNotAMember
 	}
-	if r.JustRemoved && r.OthersLost > 0 && !r.Full {
-		return e.wait(34, RuleOthersFirst)
+	if r.OwnVoterJustRemoved && r.OthersLost > 0 && !r.OverLocalQuota {
+		return e.wait(34, RuleOtherLostVoterFirst)
 	}
 	return e.admit(RuleAddLearner)
 }
 
 func (e *expectation) admit(rule Rule) (Step, exit.Status, Rule) {
-	if e.in.Running.Full {
-		return StepRefuse, 20, RuleQuota
+	if e.in.Running.OverLocalQuota {
+		return StepRefuse, 20, RuleOverLocalQuota
 	}
 	return StepAddLearner, 0, rule
 }
@@ -149,30 +149,30 @@ func (e *expectation) joining() (Step, exit.Status, Rule) {
 	switch {
 	case in.Discovered == DiscoveredUnasked:
 		return StepFind, 0, RuleDiscover
-	case in.Discovered == DiscoveredOther:
+	case in.Discovered == DiscoveredAsOther:
 		return StepRefuse, 43, RuleForeignDisk
-	case !in.Asked:
+	case !in.PeersAsked:
 		return StepOpenBarrier, 0, RuleJoinOpenBarrier
-	case !r.Asked:
+	case !r.Polled:
 		return StepPoll, 0, RuleJoinPoll
-	case r.Denied:
-		return StepRefuse, 20, RuleJoinDenied
-	case r.Retryable, r.Several:
+	case r.AccessDenied:
+		return StepRefuse, 20, RuleJoinAccessDenied
+	case r.Retryable, r.SeveralClusters:
 		return e.wait(34, RuleJoinRetryable)
-	case !r.OnDisk:
-		return StepSetAside, 0, RuleJoinGone
-	case r.Mine == OldLearner && r.Ours && !r.Answers:
-		return StepKeep, 0, RuleJoinBegan
-	case r.Mine != NewLearner:
-		return StepRefuse, 42, RuleJoinStarted
-	case r.Localhost:
-		return StepGiveUp, 40, RuleLocalhost
-	case r.Proved && r.CanCopy:
+	case !r.OwnEntryMatchesDisk:
+		return StepSetAside, 0, RuleJoinLearnerRemoved
+	case r.OwnEntry == StartedLearner && r.SeedReleased && !r.OwnEntryAnswers:
+		return StepKeep, 0, RuleJoinRanHere
+	case r.OwnEntry != UnstartedLearner:
+		return StepRefuse, 42, RuleJoinRanOnCopy
+	case r.MembersOnLocalhost:
+		return StepGiveUp, 40, RuleMembersOnLocalhost
+	case r.QuorumConnected && r.CanCopyDatabase:
 		return StepCopy, 0, RuleCopyDatabase
-	case r.Proved:
-		return StepRelease, 0, RuleProved
-	case r.Late:
-		return StepGiveUp, 40, RuleUnreached
+	case r.QuorumConnected:
+		return StepRelease, 0, RuleQuorumConnected
+	case r.ConnectTimedOut:
+		return StepGiveUp, 40, RuleConnectTimedOut
 	}
 	return e.wait(34, RuleJoinWait)
 }

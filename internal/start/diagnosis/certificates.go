@@ -31,7 +31,7 @@ func badCertificate(cause barrier.Cause, detail string) Finding {
 // tlsFinding is about a peer with which the handshake fails.
 func tlsFinding(r *barrier.ProbeResult) Finding {
 	switch r.Trust {
-	case barrier.RefusesMine:
+	case barrier.RefusesOwnCert:
 		_, hint := certificateProblem(r.Cause)
 		return Finding{
 			rank: mistake, cause: "this node's peer certificate is refused by %s",
@@ -55,7 +55,7 @@ func ownTLSFinding(r *barrier.ProbeResult) Finding {
 
 // refusedHere is about a peer whose requests get no answer, because etcd would refuse its certificate.
 func refusedHere(p *barrier.PeerView) Finding {
-	found := badCertificate(p.RefusedCause, p.Refused)
+	found := badCertificate(p.RefusalCause, p.RefusalReason)
 	found.problem = "its requests are refused here"
 	return found
 }
@@ -66,10 +66,10 @@ func CertificateWarnings(peers []barrier.PeerView) []exit.Message {
 	var groups []group
 	for i := range peers {
 		p := &peers[i]
-		if p.Last.Trust == barrier.BadCert || p.Last.Trust == barrier.RefusesMine {
+		if p.Last.Trust == barrier.BadCert || p.Last.Trust == barrier.RefusesOwnCert {
 			groups = addFinding(groups, tlsFinding(&p.Last), p)
 		}
-		if p.Refused != "" {
+		if p.RefusalReason != "" {
 			groups = addFinding(groups, refusedHere(p), p)
 		}
 	}

@@ -69,7 +69,7 @@ type Facts struct {
 	View       barrier.View
 	BarrierAge time.Duration      // how long this node has answered its peers; 0 if it has not
 	LastSeen   map[string]Finding // by member ID: why the run waited for a peer when that last answered
-	Proof      barrier.Proof
+	Proof      barrier.WithdrawalProof
 	Caller     barrier.EtcdAnswer // an etcd that discovery lacks, and that lists this node's URL
 
 	Own       decision.Ownership // which running cluster is this node's; only without a discovery source
@@ -161,7 +161,7 @@ func (f *Facts) Attach(err error, rule decision.Rule) error {
 	for i := range f.View.Peers {
 		p := &f.View.Peers[i]
 		status := p.Status
-		if p.Foreign {
+		if p.HiddenEtcd {
 			status = barrier.OtherCluster
 		}
 		facts.Peers = append(facts.Peers, exit.Member{

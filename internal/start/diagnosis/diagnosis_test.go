@@ -53,7 +53,8 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 // input is what the decision table would get with these facts.
 func (f *Facts) input(expired bool) decision.Input {
 	return decision.Input{
-		Disk: f.Disk, Members: len(f.Plan.Members), Policy: decision.Policy{Without: f.Without}, Asked: true, View: f.View, Expired: expired,
+		Disk: f.Disk, Members: len(f.Plan.Members), Policy: decision.Policy{Without: f.Without},
+		PeersAsked: true, View: f.View, TimedOut: expired,
 	}
 }
 

@@ -80,7 +80,7 @@ func (f *Facts) Note() string {
 // LeftOnDisk describes what an interrupted run leaves behind.
 func (f *Facts) LeftOnDisk() string {
 	switch {
-	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata || f.Disk == decision.DiskJoining:
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskPendingNoRoster || f.Disk == decision.DiskJoining:
 		return "the seed in " + f.Etcd.DataDir + " stays, not released: the next run continues from there"
 	case f.Seeded:
 		return "the seed in " + f.Etcd.DataDir + " is complete"

@@ -80,11 +80,11 @@ func TestGoldenWaits(t *testing.T) {
 			render("rule: "+string(r.Rule), r.Rule, func(*Facts) {})
 		}
 	}
-	render("an interrupted join", decision.RuleToJoin, func(f *Facts) { f.JoinTrace, f.FromInitialCluster = "/data/removed", true })
-	render("a restore with a list of one", decision.RuleToJoin, func(f *Facts) { f.RestoreMembers.Chosen = true })
-	render("a cluster that reports no cause", decision.RuleUnhealthy, func(f *Facts) { f.Join.Cause = join.Cause{} })
+	render("an interrupted join", decision.RuleStateExistingWait, func(f *Facts) { f.JoinTrace, f.FromInitialCluster = "/data/removed", true })
+	render("a restore with a list of one", decision.RuleStateExistingWait, func(f *Facts) { f.RestoreMembers.Chosen = true })
+	render("a cluster that reports no cause", decision.RuleOthersUnhealthy, func(f *Facts) { f.Join.Cause = join.Cause{} })
 	render("most disks of a bootstrap are lost", decision.RulePendingWait, func(f *Facts) {
-		f.Disk, f.Proof.TooFew = decision.DiskPending, true
+		f.Disk, f.Proof.TooFewDisks = decision.DiskPending, true
 	})
 	compareGolden(t, "testdata/waits.golden", all.String())
 }
@@ -135,14 +135,14 @@ func factsOfRule(t *testing.T, rule decision.Rule) *Facts {
 		if rule == decision.RuleOtherPeerURL {
 			f.Own.Answers = []barrier.EtcdAnswer{result.Witnesses[0].Answer}
 		}
-	case decision.RuleDisputed, decision.RuleAmbiguous, decision.RuleUnrelated, decision.RuleUnrelatedWait:
+	case decision.RuleDisputedCluster, decision.RuleAmbiguousCluster, decision.RuleUnrelatedCluster, decision.RuleUnrelatedClusterWait:
 		other := barrier.EtcdAnswer{ProbeResult: f.etcd("c", "x", "y")}
 		other.ClusterID, other.URL = "77", "http://c.example.org:2380"
 		f.Own.Answers = []barrier.EtcdAnswer{other}
-		if rule == decision.RuleDisputed || rule == decision.RuleAmbiguous {
+		if rule == decision.RuleDisputedCluster || rule == decision.RuleAmbiguousCluster {
 			f.Own.Answers = append(f.Own.Answers, result.Witnesses[0].Answer)
 		}
-		if rule == decision.RuleUnrelatedWait {
+		if rule == decision.RuleUnrelatedClusterWait {
 			f.Own.ClusterID, f.JoinTrace = "c9c9c9c9c9c9c9c9", "/data/.etcdinit-removal.json"
 		}
 	case decision.RuleBehindSnapshot:
@@ -155,7 +155,7 @@ func factsOfRule(t *testing.T, rule decision.Rule) *Facts {
 		f.peer("b").Last.Answer.Restore.AwaitsVolume = true
 	case decision.RuleOtherData, decision.RuleOtherDataAlone:
 		f.OtherData = []string{"/data/default"}
-	case decision.RuleSeveral:
+	case decision.RuleSeveralClusters:
 		f.Join.Cause = join.Cause{Kind: join.OtherCluster, ClusterID: "77", URL: "http://c.example.org:2380"}
 	case decision.RuleWrongVersion:
 		f.EtcdVersion, f.Join.Cause = "3.5.0", join.Cause{Kind: join.EtcdTooOld, Version: "3.7.0", Member: f.Join.List.Members[0]}
@@ -166,7 +166,7 @@ func factsOfRule(t *testing.T, rule decision.Rule) *Facts {
 		s.Rebirth = "/data/.etcdinit-rebirth"
 	case decision.RuleDamaged:
 		s.Kind, s.Reason = seed.Broken, "the log is torn"
-	case decision.RuleUnnamed:
+	case decision.RuleUnnamedMember:
 		s.Kind, s.Self = seed.Valid, nil
 	case decision.RuleRemovedDisk:
 		s.Kind, s.Removed = seed.Valid, []types.ID{s.MemberID}
@@ -175,11 +175,11 @@ func factsOfRule(t *testing.T, rule decision.Rule) *Facts {
 		founded.Members[0].Started = false
 		f.HasRestore = true
 		f.sees(probes{"b": founded})
-	case decision.RuleVoterOwed:
+	case decision.RuleQuorumNeedsAddedVoter:
 		added := f.etcd("a", "b")
 		added.Members[0].Name, added.Members[0].Started = "", false
 		f.sees(probes{"b": added})
-	case decision.RuleDuplicate:
+	case decision.RuleDuplicateAgent:
 		f.View.Self = barrier.Duplicate
 	default: // the facts above are enough
 	}
@@ -243,7 +243,7 @@ func barrierSituations() []situation {
 		return situation{name, func(f *Facts) error {
 			f.sees(probes{"b": up, "c": up})
 			change(f, f.peer("b"))
-			return f.Refusal(decision.Outcome{Rule: decision.RuleWait, Status: exit.Disagree, Peers: []barrier.PeerView{*f.peer("b")}})
+			return f.Refusal(decision.Outcome{Rule: decision.RuleWaitForPeers, Status: exit.Disagree, Peers: []barrier.PeerView{*f.peer("b")}})
 		}}
 	}
 	return []situation{
@@ -254,12 +254,12 @@ func barrierSituations() []situation {
 			"c": tls(barrier.BadCert, barrier.CauseWrongName, "the certificate does not cover c.example.org: it is for x"),
 		}),
 		seen("an expired certificate", probes{"b": refused, "c": tls(barrier.BadCert, barrier.CauseExpired, "it expired at noon")}),
-		seen("this node's certificate is refused", probes{"b": tls(barrier.RefusesMine, barrier.CauseSourceAddress, "it is for x"), "c": up}),
+		seen("this node's certificate is refused", probes{"b": tls(barrier.RefusesOwnCert, barrier.CauseSourceAddress, "it is for x"), "c": up}),
 		seen("no TLS in common", probes{"b": tls(barrier.NoCommonTLS, barrier.CauseOther, "protocol version not supported"), "c": up}),
 		seen("a web server answers", probes{"b": {Kind: barrier.Garbage, Detail: "HTTP 418"}, "c": up}),
 		shown("a firewall on this host", func(f *Facts, _ *barrier.PeerView) { f.BarrierAge = time.Minute }),
 		shown("a firewall on the peer", func(_ *Facts, p *barrier.PeerView) { p.Status, p.Last, p.OneWay = barrier.Unreachable, timeout, true }),
-		shown("requests are refused here", func(_ *Facts, p *barrier.PeerView) { p.Refused = "it is revoked" }),
+		shown("requests are refused here", func(_ *Facts, p *barrier.PeerView) { p.RefusalReason = "it is revoked" }),
 		shown("another size", func(f *Facts, p *barrier.PeerView) {
 			p.Status, p.Last.Answer.Members = barrier.OtherPlan, f.etcd("a", "b").Members
 		}),
@@ -372,12 +372,12 @@ func diskSituations() []situation {
 		damage("a damaged database", func(f *Facts) { f.State.Rebuildable = true }),
 		damage("a missing wal-dir", func(f *Facts) { f.State.Misplaced, f.State.LogLost = true, true }),
 		pending("a pending seed alone", func(*Facts) {}),
-		pending("a pending seed, most disks lost", func(f *Facts) { f.Proof.TooFew = true }),
+		pending("a pending seed, most disks lost", func(f *Facts) { f.Proof.TooFewDisks = true }),
 		pending("a pending seed and --without", func(f *Facts) { f.Without = []string{"c"} }),
 		pending("a pending seed and other records", func(f *Facts) {
 			f.Drift.Added = []seed.Member{{Name: "d", PeerURLs: []string{"http://d:2380"}}}
 		}),
-		pending("a seed of the first edition", func(f *Facts) { f.Disk = decision.DiskNoMetadata }),
+		pending("a seed of the first edition", func(f *Facts) { f.Disk = decision.DiskPendingNoRoster }),
 		foreign("another member's volume", seed.Member{Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}),
 		foreign("another URL", seed.Member{Name: "a", PeerURLs: []string{"http://a.example.com:2380"}}),
 	}

@@ -16,7 +16,7 @@ const inboundTime = 5 * time.Second
 // inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
 // Finding if that is not so.
 func (f *Facts) inboundBlocked() Finding {
-	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskNoMetadata || reached(&f.View) {
+	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskPendingNoRoster || reached(&f.View) {
 		return Finding{}
 	}
 	var answering []barrier.PeerView
@@ -26,7 +26,7 @@ func (f *Facts) inboundBlocked() Finding {
 		case p.LeftOut:
 		case p.Contacted || p.Status.Etcd():
 			return Finding{}
-		case p.Status.Agrees() || p.Status == barrier.OtherPlan:
+		case p.Status.SamePlan() || p.Status == barrier.OtherPlan:
 			answering = append(answering, *p)
 		}
 	}

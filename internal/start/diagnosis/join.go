@@ -140,8 +140,8 @@ func (f *Facts) entryDetails() []string {
 		exit.Detail("cluster", fmt.Sprintf("%s, %d members", c.List.ClusterID, len(c.List.Members))),
 		exit.Detail("peer URL", strings.Join(f.Plan.Self.PeerURLs, ", ")),
 	}
-	if c.Running.Mine != decision.Absent {
-		details = append(details, exit.Detail("listed as", c.Mine.ID.String()+", "+c.Running.Mine.String()))
+	if c.Running.OwnEntry != decision.NoEntry {
+		details = append(details, exit.Detail("listed as", c.Mine.ID.String()+", "+c.Running.OwnEntry.String()))
 	}
 	return details
 }

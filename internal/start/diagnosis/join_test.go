@@ -25,7 +25,7 @@ func joiningFacts(t *testing.T, cause join.Cause) *Facts {
 
 // TestEveryJoinCause checks that each cause has a short first line of its own, also in the wait.
 func TestEveryJoinCause(t *testing.T) {
-	out, seen := decision.Outcome{Rule: decision.RuleUnhealthy, Status: exit.Disagree}, make(map[string]bool)
+	out, seen := decision.Outcome{Rule: decision.RuleOthersUnhealthy, Status: exit.Disagree}, make(map[string]bool)
 	for kind := join.RequestFailed; kind <= join.EtcdTooNew; kind++ {
 		f := joiningFacts(t, join.Cause{Kind: kind, Err: errors.New("timeout"), Status: etcdclient.Status{Errors: []string{"no leader"}}})
 		e := f.Refusal(out)
@@ -41,7 +41,7 @@ func TestReplacementUnderAlarm(t *testing.T) {
 	f := joiningFacts(t, join.Cause{Kind: join.VoterAlarm, Status: etcdclient.Status{
 		Errors: []string{"memberID:7 alarm:NOSPACE"}, Alarms: []etcdclient.Alarm{{Kind: etcdclient.NoSpace, Member: 7}},
 	}})
-	out := decision.Outcome{Rule: decision.RuleUnhealthy, Status: exit.Disagree}
+	out := decision.Outcome{Rule: decision.RuleOthersUnhealthy, Status: exit.Disagree}
 	for _, text := range []string{f.Wait(out).Cause, exit.Describe(f.Refusal(out)).Text()} {
 		if !strings.Contains(text, "NOSPACE alarm") || !strings.Contains(text, "defrag --compact") || strings.Contains(text, "memberID") {
 			t.Error(text)

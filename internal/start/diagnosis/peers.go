@@ -60,7 +60,7 @@ func (f *Facts) explain(out decision.Outcome) exit.Message {
 		}
 	}
 	for i := range f.View.Peers { // also a peer that is ready may be unable to ask this node
-		if p := &f.View.Peers[i]; p.Refused != "" && p.Last.Trust != barrier.BadCert {
+		if p := &f.View.Peers[i]; p.RefusalReason != "" && p.Last.Trust != barrier.BadCert {
 			groups = addFinding(groups, refusedHere(p), p)
 		}
 	}
@@ -82,7 +82,7 @@ func (f *Facts) explain(out decision.Outcome) exit.Message {
 
 // offerWithout adds the way to bootstrap without unreachable members, if the hints have room for it.
 func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
-	if out.Rule != decision.RuleWait || len(hints) >= maxHints {
+	if out.Rule != decision.RuleWaitForPeers || len(hints) >= maxHints {
 		return hints
 	}
 	seen := evidence{Facts: f, peers: out.Peers}
@@ -328,7 +328,7 @@ func (f *Facts) preparedFinding(p *barrier.PeerView) Finding {
 		return lostDisk(&f.View, p)
 	case theirs == nil:
 		return waiting("does not see all members yet")
-	case f.Disk == decision.DiskPending || f.Disk == decision.DiskNoMetadata:
+	case f.Disk == decision.DiskPending || f.Disk == decision.DiskPendingNoRoster:
 		return prepared
 	}
 	twoHosts := func(name string, there, here seed.DiskID) Finding {
@@ -424,7 +424,7 @@ func (f *Facts) ownFinding() Finding {
 		return ownTLSFinding(last)
 	}
 	// A dry run and a seed without metadata do not answer at the URL.
-	if reached(&f.View) || f.Dry || f.Disk == decision.DiskNoMetadata || last.Cause == barrier.CauseNotAwaited {
+	if reached(&f.View) || f.Dry || f.Disk == decision.DiskPendingNoRoster || last.Cause == barrier.CauseNotAwaited {
 		return Finding{}
 	}
 	return Finding{
@@ -501,7 +501,7 @@ func (f *Facts) planDiff(theirs []barrier.Member) string {
 // Seen describes what was seen of a peer in addition to its state.
 func Seen(p *barrier.PeerView) string {
 	last := &p.Last
-	parts := slices.Clone(last.Certs)
+	parts := slices.Clone(last.CertFindings)
 	switch last.Kind {
 	case barrier.Etcd:
 		parts = append(parts, fmt.Sprintf("etcd %s of cluster %s, %d members", last.Version, last.ClusterID, len(last.Members)))

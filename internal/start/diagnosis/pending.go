@@ -23,7 +23,7 @@ func disagreement(f *Facts, out decision.Outcome) *exit.Error {
 // there is one.
 func pendingRefusal(f *Facts, out decision.Outcome) *exit.Error {
 	e := disagreement(f, out)
-	if f.Disk == decision.DiskNoMetadata {
+	if f.Disk == decision.DiskPendingNoRoster {
 		e.Reason = exit.ReasonFirstEditionSeed
 		e.Commands = f.aside("first-edition")
 		e.Hints = []string{"an earlier version of etcdinit made this seed: if none of its members was started, move it aside on every node:"}
@@ -66,7 +66,7 @@ func (f *Facts) wayOut() *exit.Error {
 			Hints:    []string{"withdraw the seed on each node that has it, while init runs on the others:"},
 			Commands: []string{f.Commands.Etcdinit("withdraw")},
 		}
-	case f.Proof.TooFew:
+	case f.Proof.TooFewDisks:
 		return &exit.Error{
 			Reason: exit.ReasonDisksLost, Msg: "most disks were lost during the bootstrap",
 			Note: "The remaining disks cannot show whether a write was acknowledged on the lost ones.",

@@ -33,10 +33,10 @@ func (f *Facts) recoveryFinding(p *barrier.PeerView) (Finding, bool) {
 		found = waiting("waits for an etcd of the lost cluster to stop")
 	case !barrier.SameMembers(p.Last.Answer.Members, f.View.Plan.Members):
 		found = f.otherPlan(p.Last.Answer.Members)
-	case b.Of != 0 && position.Of == "":
+	case b.Of != 0 && position.ClusterToRestore == "":
 		found.problem = "only checks, with --dry-run"
-	case b.Of != 0 && position.Of != b.Of.String():
-		found.problem = fmt.Sprintf("recovers cluster %s, this node %s", position.Of, b.Of)
+	case b.Of != 0 && position.ClusterToRestore != b.Of.String():
+		found.problem = fmt.Sprintf("recovers cluster %s, this node %s", position.ClusterToRestore, b.Of)
 	default:
 		found = waiting("has reported its data, but has not connected to this node yet")
 	}

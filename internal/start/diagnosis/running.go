@@ -55,7 +55,7 @@ func runningRefusal(f *Facts, out decision.Outcome) *exit.Error {
 	listed := ownEntry(f.Plan, last.Members) >= 0
 	down, lost := f.withoutQuorum(last.Members)
 	switch {
-	case out.Rule == decision.RuleOwnEtcd:
+	case out.Rule == decision.RuleEtcdAtOwnURL:
 		f.adviseOnOwnURL(e, peers)
 	case noneDiscovered(f.Plan, last.Members):
 		e.Msg = "the etcd that runs at the discovered addresses has other members"

@@ -23,12 +23,12 @@ func TestForecast(t *testing.T) {
 	var (
 		restores      = func(n *Node) { n.Restore = "/b/" }
 		allowEmpty    = func(n *Node) { n.AllowEmpty = true }
-		existing      = func(n *Node) { n.Policy.Existing = true }
+		existing      = func(n *Node) { n.Policy.StateExisting = true }
 		replaces      = func(n *Node) { n.Policy.IfRunning = decision.Replace }
 		source        = func(n *Node) { n.Policy.FromInitialCluster = false }
 		mistake       = func(n *Node) { n.RefusesEmpty = true }
 		wrongURL      = func(n *Node) { n.WrongClientURL = "the certificate lacks the name" }
-		noBarrier     = func(n *Node) { n.Policy.AskNobody = true }
+		noBarrier     = func(n *Node) { n.Policy.NoBarrier = true }
 		size          = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
 		removed       = func(count int) func(*Node) { return func(n *Node) { n.Snapshot.Removed = count } }
 		namedFile     = func(n *Node) { n.NamedFile = true }

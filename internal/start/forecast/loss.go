@@ -45,8 +45,8 @@ func (n *Node) lose(what loss) ending {
 		return ending{Outcome: n.Early, members: n.Configured}
 	}
 	s := &start{Node: n, what: what, members: n.Configured, self: n.Entry}
-	s.in = decision.Input{Disk: decision.DiskEmpty, Policy: n.Policy, Restoring: n.Restore != ""}
-	s.in.SnapshotFirst = s.in.Restoring && n.Policy.FromInitialCluster && n.restoreSettings().ReadsFirst()
+	s.in = decision.Input{Disk: decision.DiskEmpty, Policy: n.Policy, SnapshotUnread: n.Restore != ""}
+	s.in.MembersFromSnapshot = s.in.SnapshotUnread && n.Policy.FromInitialCluster && n.restoreSettings().ReadsFirst()
 	if what == thisDisk {
 		s.running = without(n.Stored, n.Self)
 		s.findCluster()
@@ -62,7 +62,7 @@ func (n *Node) lose(what loss) ending {
 		if out.Step != decision.StepStage {
 			return ending{Outcome: s.outcome(out, what != allDisksAndBackup), members: s.members, nobody: nobody}
 		}
-		if s.in.SnapshotFirst {
+		if s.in.MembersFromSnapshot {
 			chosen := n.restoreSettings().Members(snapshot)
 			nobody = chosen.Origin == restore.Nobody
 			if !nobody && !n.restoreSettings().Fit(chosen) {
@@ -70,17 +70,17 @@ func (n *Node) lose(what loss) ending {
 			}
 			s.useMembers(chosen)
 		}
-		s.in.Restoring = false
-		s.in.SnapshotFirst = false
+		s.in.SnapshotUnread = false
+		s.in.MembersFromSnapshot = false
 	}
 }
 
 func (n *Node) restoreSettings() restore.Settings {
-	return restore.Settings{List: n.Configured, Self: n.Entry, Existing: n.Policy.Existing, Size: n.Size, NamedFile: n.NamedFile}
+	return restore.Settings{List: n.Configured, Self: n.Entry, Existing: n.Policy.StateExisting, Size: n.Size, NamedFile: n.NamedFile}
 }
 
 func (s *start) useMembers(chosen restore.Members) {
-	s.in.Policy.Existing = chosen.Origin == restore.Nobody
+	s.in.Policy.StateExisting = chosen.Origin == restore.Nobody
 	if chosen.Origin == restore.Nobody {
 		return
 	}
@@ -90,7 +90,7 @@ func (s *start) useMembers(chosen restore.Members) {
 
 // findCluster imagines that the running members answer at their URLs and connect to this node.
 func (s *start) findCluster() {
-	if len(s.running) == 0 || s.Policy.AskNobody {
+	if len(s.running) == 0 || s.Policy.NoBarrier {
 		return
 	}
 	if !s.Policy.FromInitialCluster {
@@ -112,7 +112,7 @@ func (s *start) findCluster() {
 		s.members = peerset.List(s.members).With(s.Stored)
 	}
 	if s.in.Cluster != decision.NoCluster && len(s.members) == 1 {
-		s.in.Policy.Existing = true
+		s.in.Policy.StateExisting = true
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *start) observe() {
 	}
 	s.in.Members = len(s.members)
 	s.in.View = view
-	s.in.Asked = true
+	s.in.PeersAsked = true
 	s.in.Running = s.polled()
 }
 
@@ -158,19 +158,19 @@ func (s *start) polled() decision.Running {
 	for _, m := range s.Stored {
 		list.Members = append(list.Members, etcdclient.Member{Name: m.Name, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner})
 	}
-	r := decision.Running{Asked: true, Healthy: true, GraceElapsed: true}
-	_, r.Mine = join.OwnEntry(list, s.Entry)
+	r := decision.Running{Polled: true, OthersHealthy: true, GraceElapsed: true}
+	_, r.OwnEntry = join.OwnEntry(list, s.Entry)
 	r.UnknownMembers = len(join.Unknown(list, &seed.Plan{Members: s.members})) > 0
 	r.Voters = len(list.Voters())
-	r.Few = r.Voters < join.MinVoters
-	r.Retryable = r.Few && !s.Self.IsLearner // the remaining voter of two has no quorum
+	r.TooFewVoters = r.Voters < join.MinVoters
+	r.Retryable = r.TooFewVoters && !s.Self.IsLearner // the remaining voter of two has no quorum
 	switch s.Obstacle {
 	case Unreachable:
 		r.Retryable = true
 	case LoginDenied:
-		r.Denied = true
+		r.AccessDenied = true
 	case ChangeDenied:
-		r.Denied = r.LeadsToChange(s.Policy.IfRunning)
+		r.AccessDenied = r.LeadsToChange(s.Policy.IfRunning)
 	case NeedsVersion:
 		r.WrongVersion = true
 	case NoObstacle:
@@ -183,23 +183,23 @@ func (s *start) outcome(out decision.Outcome, hasSnapshot bool) Outcome {
 	creates := out.Step == decision.StepSeedAlone || out.Step == decision.StepPrepare
 	restores := s.Restore != "" && hasSnapshot
 	joins := s.Policy.IfRunning == decision.Join || s.Policy.IfRunning == decision.Replace
-	awaitsBootstrap := out.Rule == decision.RuleWait && !joins
+	awaitsBootstrap := out.Rule == decision.RuleWaitForPeers && !joins
 	switch {
 	case s.RefusesEmpty && !restores && (creates || awaitsBootstrap):
 		return Outcome{Action: Stop, Status: exit.Config}
-	case out.Rule == decision.RuleNone && len(s.members) > 1:
+	case out.Rule == decision.RuleNoBarrier && len(s.members) > 1:
 		return Outcome{Action: Unchecked}
 	case creates && restores:
 		return Outcome{Action: Restore, Members: len(s.members)}
 	case creates:
 		return Outcome{Action: Bootstrap, Members: len(s.members)}
-	case out.Step == decision.StepAddLearner && s.in.Running.Mine == decision.Absent:
+	case out.Step == decision.StepAddLearner && s.in.Running.OwnEntry == decision.NoEntry:
 		return Outcome{Action: Join}
 	case out.Step == decision.StepAddLearner:
 		return Outcome{Action: Replace}
 	case out.Step == decision.StepWait:
 		late := s.in
-		late.Expired = true
+		late.TimedOut = true
 		return Outcome{Action: Wait, Status: decision.Decide(late).Status}
 	}
 	return Outcome{Action: Stop, Status: out.Status}

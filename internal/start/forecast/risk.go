@@ -61,7 +61,7 @@ func (n *Node) startsAlone() exit.Message {
 	switch {
 	case !n.Policy.FromInitialCluster:
 		m.Note = "This happens if its disk is lost."
-	case n.Size == 0 && !n.Policy.AskNobody:
+	case n.Size == 0 && !n.Policy.NoBarrier:
 		m.Hints = append(m.Hints, "or set initial-cluster-state to existing")
 	}
 	return m

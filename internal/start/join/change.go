@@ -25,7 +25,7 @@ func (t *Tracker) ConfirmOwn(ctx context.Context, n Node) (confirmed bool, err e
 	}
 	voters := len(t.List.Voters())
 	need := len(t.remaining())
-	if t.Running.Mine != decision.OldVoter {
+	if t.Running.OwnEntry != decision.StartedVoter {
 		// A learner has no vote, so one answer is enough where all members share a client URL.
 		need = min(etcdclient.Quorum(voters), len(t.Endpoints))
 	}
@@ -42,17 +42,17 @@ func (t *Tracker) ConfirmOwn(ctx context.Context, n Node) (confirmed bool, err e
 func (t *Tracker) RemoveOwn(ctx context.Context, rule decision.Rule) (removed bool, err error) {
 	change, cancel := etcdclient.ChangeContext(ctx, t.unanswered)
 	defer cancel()
-	t.Invited = t.Invited || t.Running.Mine == decision.NewLearner // also if the answer to the removal is late
+	t.Invited = t.Invited || t.Running.OwnEntry == decision.UnstartedLearner // also if the answer to the removal is late
 	if err := t.conn.Cluster.Remove(change, t.Mine.ID); err != nil {
 		return false, t.noteRefusal(ctx, err)
 	}
 	t.node.Log.Warn("removed a member from the running cluster", zap.String("rule", string(rule)), zap.Stringer("member_id", t.Mine.ID),
-		zap.String("name", t.Mine.Name), zap.Stringer("was", t.Running.Mine), zap.Strings("peer_urls", t.Mine.PeerURLs))
-	if t.Running.Mine == decision.OldVoter {
+		zap.String("name", t.Mine.Name), zap.Stringer("was", t.Running.OwnEntry), zap.Strings("peer_urls", t.Mine.PeerURLs))
+	if t.Running.OwnEntry == decision.StartedVoter {
 		t.Replaced = t.Mine.ID
 		t.RemovedAt = t.node.Clock()
 	}
-	t.Running.Mine = decision.Absent
+	t.Running.OwnEntry = decision.NoEntry
 	t.Lost = 0
 	t.LostSince = 0
 	return true, nil
@@ -71,7 +71,7 @@ func (t *Tracker) AddLearner(ctx context.Context, n Node) (*seed.Joined, error) 
 		if err := t.conn.Cluster.Remove(ctx, m.ID); err != nil {
 			n.Log.Warn("added a learner to another cluster by mistake, and cannot remove it", append(ids, zap.Error(err))...)
 		}
-		t.Running.Asked = false
+		t.Running.Polled = false
 		return nil, nil
 	}
 	n.Log.Info("added to the running cluster as a learner", ids...)
@@ -107,7 +107,7 @@ func (t *Tracker) RemoveDeadLearner(ctx context.Context, n Node) error {
 		return t.noteRefusal(ctx, err)
 	}
 	dead := t.DeadLearner
-	t.Running.Asked = false
+	t.Running.Polled = false
 	t.DeadSince = 0
 	if t.conn.Cluster.Agreed(ctx, dead) < etcdclient.Quorum(len(t.List.Voters())) {
 		return nil
@@ -129,7 +129,7 @@ func (t *Tracker) noteRefusal(ctx context.Context, err error) error {
 	}
 	t.Refused = err
 	t.refusedAt = t.node.Clock()
-	t.Running.Asked = false
+	t.Running.Polled = false
 	switch etcdclient.ReasonOf(err) {
 	case etcdclient.Unreachable:
 		t.unanswered++

@@ -14,13 +14,13 @@ func OwnEntry(list etcdclient.List, self seed.Member) (etcdclient.Member, decisi
 func entryOf(m etcdclient.Member, listed bool) (etcdclient.Member, decision.Entry) {
 	switch {
 	case !listed:
-		return m, decision.Absent
+		return m, decision.NoEntry
 	case m.IsLearner && m.Started():
-		return m, decision.OldLearner
+		return m, decision.StartedLearner
 	case m.IsLearner:
-		return m, decision.NewLearner
+		return m, decision.UnstartedLearner
 	case m.Started():
-		return m, decision.OldVoter
+		return m, decision.StartedVoter
 	}
-	return m, decision.NewVoter
+	return m, decision.UnstartedVoter
 }

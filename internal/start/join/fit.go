@@ -50,14 +50,14 @@ func (t *Tracker) checkSize(ctx context.Context) {
 func (t *Tracker) checkQuota() {
 	quota, set := t.node.Etcd.Quota()
 	exceeds := t.DBSize >= quota && t.Cause.Kind != VoterAlarm
-	t.Running.Full = exceeds && (set || t.node.ConfigComplete)
-	t.MayExceedQuota = exceeds && !t.Running.Full
+	t.Running.OverLocalQuota = exceeds && (set || t.node.ConfigComplete)
+	t.MayExceedQuota = exceeds && !t.Running.OverLocalQuota
 }
 
 // checkVersion compares the version of the etcd that will run here with the cluster's.
 func (t *Tracker) checkVersion(ctx context.Context) {
 	n := &t.node
-	joins := n.IfRunning != decision.Refuse || t.Running.Mine == decision.NewLearner
+	joins := n.IfRunning != decision.Refuse || t.Running.OwnEntry == decision.UnstartedLearner
 	var cause Cause
 	t.VersionUnknown = joins && n.EtcdVersion == ""
 	switch {
@@ -109,7 +109,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	there, ok := etcdconf.Minor(oldest.Version)
 	switch {
 	case !known || !ok:
-	case here < there && t.Running.Mine == decision.OldVoter:
+	case here < there && t.Running.OwnEntry == decision.StartedVoter:
 		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
 		// the cluster within seconds of its removal. A voter that is down may keep it there too.
 		if answered >= len(t.remaining()) {

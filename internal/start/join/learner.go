@@ -16,22 +16,22 @@ import (
 
 // checkJoining checks the learner whose seed is on this disk.
 func (t *Tracker) checkJoining(ctx context.Context) {
-	t.Running.Ours = !t.node.State.Pending
-	if t.Running.Ours && t.Running.Mine == decision.OldLearner {
+	t.Running.SeedReleased = !t.node.State.Pending
+	if t.Running.SeedReleased && t.Running.OwnEntry == decision.StartedLearner {
 		_, err := t.statusOf(ctx, t.Mine)
-		t.Running.Answers = err == nil
+		t.Running.OwnEntryAnswers = err == nil
 	}
 	t.checkListed()
 	t.proveURL(ctx)
-	t.ShortLog = t.Running.Proved && t.node.WantsCopy && t.logIsShort(ctx)
-	t.Running.CanCopy = t.node.WantsCopy && !t.ShortLog
+	t.ShortLog = t.Running.QuorumConnected && t.node.WantsCopy && t.logIsShort(ctx)
+	t.Running.CanCopyDatabase = t.node.WantsCopy && !t.ShortLog
 }
 
 // checkListed notes whether the cluster lists this disk's learner. A list can be old, so the
 // learner must be missing for a while before that counts.
 func (t *Tracker) checkListed() {
-	t.Running.OnDisk = t.Mine.ID == t.node.State.MemberID
-	if t.Running.OnDisk {
+	t.Running.OwnEntryMatchesDisk = t.Mine.ID == t.node.State.MemberID
+	if t.Running.OwnEntryMatchesDisk {
 		t.Gone = 0
 		return
 	}
@@ -64,13 +64,13 @@ func (t *Tracker) proveURL(ctx context.Context) {
 		}
 	}
 	// Loopback URLs are right if this node has one too, because the cluster is then on one host.
-	t.Running.Localhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1])
+	t.Running.MembersOnLocalhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1])
 	quorumConnects := t.Connected >= etcdclient.Quorum(len(voters))
-	t.Running.Proved = quorumConnects && t.leaderConnects(ctx)
-	if t.Running.Proved {
+	t.Running.QuorumConnected = quorumConnects && t.leaderConnects(ctx)
+	if t.Running.QuorumConnected {
 		t.Listening = now
 	}
-	t.Running.Late = now-t.Listening >= ContactTime
+	t.Running.ConnectTimedOut = now-t.Listening >= ContactTime
 }
 
 func onlyLoopback(urls []string) bool {
@@ -130,7 +130,7 @@ func (t *Tracker) learnersGone() bool {
 // findDeadLearner looks for a dead learner that blocks this node. Discovery must list that learner.
 // Any other one is for the operator to remove.
 func (t *Tracker) findDeadLearner(ctx context.Context) {
-	replacesVoter := t.Running.Mine == decision.OldVoter && t.node.IfRunning == decision.Replace
+	replacesVoter := t.Running.OwnEntry == decision.StartedVoter && t.node.IfRunning == decision.Replace
 	blocked := etcdclient.ReasonOf(t.Refused) == etcdclient.LearnerLimit || replacesVoter
 	var dead *etcdclient.Member
 	for i := range t.List.Members {
@@ -150,7 +150,7 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 	// A live learner is also unreachable between the exit of its agent and the start of its etcd.
 	// ContactTime covers that gap.
 	graceElapsed := now-t.DeadSince >= max(t.node.ReplaceAfter, ContactTime)
-	t.Running.Dead = blocked && dead != nil && graceElapsed && !t.mayBeConnected(ctx, dead.ID)
+	t.Running.BlockedByDeadLearner = blocked && dead != nil && graceElapsed && !t.mayBeConnected(ctx, dead.ID)
 }
 
 // answersNowhere reports whether a discovered member is unreachable at its client and peer URLs. A

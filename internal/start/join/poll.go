@@ -25,7 +25,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	if n.Clock()-t.began-t.waited > ContactTime { // the process may have slept, so no member could connect
 		t.Listening = 0
 	}
-	t.Running = decision.Running{Asked: true, Several: severalClusters(&n.View)}
+	t.Running = decision.Running{Polled: true, SeveralClusters: severalClusters(&n.View)}
 	t.Cause = Cause{}
 	t.LostSince = 0
 	t.began = n.Clock()
@@ -46,14 +46,14 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 		t.Running = last.Running
 		t.Cause = last.Cause
 		t.OthersLost = last.OthersLost
-		t.Running.Asked = true
+		t.Running.Polled = true
 		return nil
 	case err != nil:
 		return t.noteFailure(err)
 	}
 	t.Cause = t.otherCluster()
 	if t.Cause.Exists() {
-		t.Running.Several = true
+		t.Running.SeveralClusters = true
 		return nil
 	}
 	t.readList()
@@ -83,7 +83,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 
 // readList notes what follows from the member list alone.
 func (t *Tracker) readList() {
-	t.Mine, t.Running.Mine = t.ownEntry()
+	t.Mine, t.Running.OwnEntry = t.ownEntry()
 	// The plan of a disk that is joining was made from the list, so no member is unknown to it.
 	t.Running.UnknownMembers = t.node.Disk != decision.DiskJoining && len(Unknown(t.List, t.node.Plan)) > 0
 	if !t.Running.UnknownMembers {
@@ -91,13 +91,13 @@ func (t *Tracker) readList() {
 	} else if t.unknownSince == 0 {
 		t.unknownSince = t.began
 	}
-	t.Running.Recent = t.began-t.unknownSince < discoveryLag
+	t.Running.UnknownMembersAreNew = t.began-t.unknownSince < discoveryLag
 	t.Running.Voters = len(t.List.Voters())
-	t.Running.Few = t.Running.Voters < MinVoters
+	t.Running.TooFewVoters = t.Running.Voters < MinVoters
 	if t.began-t.RemovedAt >= ContactTime {
 		t.RemovedAt = 0
 	}
-	t.Running.JustRemoved = t.RemovedAt != 0
+	t.Running.OwnVoterJustRemoved = t.RemovedAt != 0
 }
 
 // ownEntry is the entry with this node's URLs. For a disk that is joining, it is the entry with
@@ -120,7 +120,7 @@ func Unknown(list etcdclient.List, plan *seed.Plan) []etcdclient.Member {
 func severalClusters(view *barrier.View) bool {
 	ids := make(map[string]bool)
 	for i := range view.Peers {
-		if p := &view.Peers[i]; p.Last.Kind == barrier.Etcd && !p.Counted {
+		if p := &view.Peers[i]; p.Last.Kind == barrier.Etcd && !p.OnPendingSeed {
 			ids[p.Last.ClusterID] = true
 		}
 	}
@@ -136,7 +136,7 @@ func (t *Tracker) otherCluster() Cause {
 	}
 	for i := range n.View.Peers {
 		p := &n.View.Peers[i]
-		if p.Last.Kind == barrier.Etcd && !p.Counted && p.Last.ClusterID != t.List.ClusterID.String() {
+		if p.Last.Kind == barrier.Etcd && !p.OnPendingSeed && p.Last.ClusterID != t.List.ClusterID.String() {
 			return Cause{Kind: OtherCluster, ClusterID: p.Last.ClusterID, URL: p.Last.URL}
 		}
 	}
@@ -145,28 +145,28 @@ func (t *Tracker) otherCluster() Cause {
 
 // checkEntry checks whether the entry with this node's URLs may be replaced.
 func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
-	switch t.Running.Mine {
-	case decision.OldVoter:
+	switch t.Running.OwnEntry {
+	case decision.StartedVoter:
 		if t.node.IfRunning == decision.Replace {
 			t.checkReplacement(ctx, lostSince)
 		}
-	case decision.OldLearner:
+	case decision.StartedLearner:
 		_, err := t.statusOf(ctx, t.Mine)
-		t.Running.Answers = err == nil
+		t.Running.OwnEntryAnswers = err == nil
 		// The learner may be running although this node cannot reach it, for example with stale DNS here.
 		cause := t.learnerElsewhere(ctx)
-		if cause.Exists() && !t.Running.Answers && t.node.IfRunning != decision.Refuse {
+		if cause.Exists() && !t.Running.OwnEntryAnswers && t.node.IfRunning != decision.Refuse {
 			t.Running.Retryable = true
 			t.Cause = cause
 		}
-	case decision.NewLearner:
+	case decision.UnstartedLearner:
 		// The learner is removed even if a voter is down, so that no member can be added now. That
 		// voter may have lost its disk, and is replaced only when there is no learner.
 		if cause := t.learnerElsewhere(ctx); cause.Exists() {
 			t.Running.Retryable = true
 			t.Cause = cause
 		}
-	case decision.Absent, decision.NewVoter:
+	case decision.NoEntry, decision.UnstartedVoter:
 	}
 }
 
@@ -183,7 +183,7 @@ func (t *Tracker) noteFailure(err error) error {
 	}
 	switch {
 	case e.Reason == etcdclient.Denied:
-		t.Running.Denied = true
+		t.Running.AccessDenied = true
 	case e.Retryable():
 		t.Running.Retryable = true
 	default:

@@ -98,7 +98,7 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 		}
 	}
 	t.LostSince = cmp.Or(since, now)
-	t.Running.Healthy = true
+	t.Running.OthersHealthy = true
 	t.Running.GraceElapsed = now-t.LostSince >= t.node.ReplaceAfter
 	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
 }

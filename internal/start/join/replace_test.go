@@ -86,7 +86,7 @@ func TestOtherLostVoter(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newTwoOfFive(t)
 			tt.first(c)
-			if r := c.pollAfter(t, 0); !r.Healthy || r.GraceElapsed {
+			if r := c.pollAfter(t, 0); !r.OthersHealthy || r.GraceElapsed {
 				t.Fatalf("first poll: %+v, %+v", r, c.Cause)
 			}
 			tt.second(c)
@@ -116,10 +116,10 @@ func TestRemovalBesideLostVoter(t *testing.T) {
 		t.Fatalf("removed %v: %v", c.fake.Removed, err)
 	}
 	c.fake.Listed.Members = slices.Delete(c.fake.Listed.Members, 2, 3)
-	if r := c.pollAfter(t, ContactTime-1); !r.JustRemoved || r.OthersLost != 1 {
+	if r := c.pollAfter(t, ContactTime-1); !r.OwnVoterJustRemoved || r.OthersLost != 1 {
 		t.Errorf("just after the removal: %+v", r)
 	}
-	if r := c.pollAfter(t, 1); r.JustRemoved {
+	if r := c.pollAfter(t, 1); r.OwnVoterJustRemoved {
 		t.Errorf("later: %+v", r)
 	}
 }
@@ -148,7 +148,7 @@ func TestSlowPolls(t *testing.T) {
 				}
 				c.poll(t)
 				got := c.Expire(c.now)
-				if logged := len(logs.TakeAll()) == 1; got != tt.expired[i] || logged != got || c.Running.Asked == got {
+				if logged := len(logs.TakeAll()) == 1; got != tt.expired[i] || logged != got || c.Running.Polled == got {
 					t.Errorf("poll %d: expired %t, logged %t, %+v", i, got, logged, c.Running)
 				}
 			}
@@ -176,11 +176,11 @@ func TestQuotaUnderAlarm(t *testing.T) {
 	a, f := lostVoter(t)
 	a.in.ConfigComplete = true
 	f.Set(1, func(s *etcdclient.Status) { s.DBSize, s.Errors = 3<<30, []string{"alarm:NOSPACE"} })
-	if r := a.poll(t); r.Full || a.Cause.Kind != VoterAlarm {
+	if r := a.poll(t); r.OverLocalQuota || a.Cause.Kind != VoterAlarm {
 		t.Errorf("under the alarm: %+v, %+v", r, a.Cause)
 	}
 	f.Set(1, func(s *etcdclient.Status) { s.Errors = nil })
-	if r := a.poll(t); !r.Full {
+	if r := a.poll(t); !r.OverLocalQuota {
 		t.Errorf("after the alarm: %+v", r)
 	}
 }

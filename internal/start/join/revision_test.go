@@ -45,7 +45,7 @@ func TestMinRevision(t *testing.T) {
 		a.in.MinRevision = tt.least
 		tt.change(a, f)
 		got := a.poll(t)
-		if got.Mine != decision.Absent || a.Cause.Kind != tt.cause {
+		if got.OwnEntry != decision.NoEntry || a.Cause.Kind != tt.cause {
 			t.Errorf("%s: %+v, %+v", name, got, a.Cause)
 		}
 		if got.BehindSnapshot != tt.behind || got.Retryable != (tt.cause == RequestFailed) {

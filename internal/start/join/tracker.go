@@ -173,7 +173,7 @@ func (t *Tracker) Expire(now time.Duration) bool {
 	if age <= limit {
 		return false
 	}
-	t.Running.Asked = false
+	t.Running.Polled = false
 	t.nextAgeLimit = min(2*limit, maxSlowPollAge)
 	t.node.Log.Warn("the cluster is slow or this process was paused: polling again before changing its members",
 		zap.Duration("took", age.Round(time.Millisecond)), zap.Duration("next_limit", t.nextAgeLimit))
@@ -199,7 +199,7 @@ func (t *Tracker) Forget() {
 }
 
 // MarkStale makes the next decision poll again, because time has passed or something was changed.
-func (t *Tracker) MarkStale() { t.Running.Asked = false }
+func (t *Tracker) MarkStale() { t.Running.Polled = false }
 
 // RestartGracePeriod makes --replace-after count from the next check that confirms the loss.
 func (t *Tracker) RestartGracePeriod() { t.LostSince = 0 }

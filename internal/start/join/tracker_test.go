@@ -95,7 +95,7 @@ func TestRemovalNeedsHealthyVoters(t *testing.T) {
 			}
 			tt.spoil(a, f)
 			says := a.poll(t)
-			if says.Mine != decision.OldVoter || says.Healthy != (tt.why == GracePeriod) || a.Cause.Kind != tt.why {
+			if says.OwnEntry != decision.StartedVoter || says.OthersHealthy != (tt.why == GracePeriod) || a.Cause.Kind != tt.why {
 				t.Errorf("%+v, %+v; want %d", says, a.Cause, tt.why)
 			}
 		})
@@ -108,38 +108,38 @@ func TestOtherHostBehindNamePreventsRemoval(t *testing.T) {
 	a, f := lostVoter(t)
 	a.request("1", clustertest.LearnerID, "http://a:2380")
 	a.request("2", 77, "http://b:2380") // for another member
-	if says := a.poll(t); says.Healthy || !a.blames(NotCalling, "b") {
+	if says := a.poll(t); says.OthersHealthy || !a.blames(NotCalling, "b") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	a.request("2", clustertest.LearnerID, "http://b:2380")
-	if says := a.poll(t); !says.Healthy {
+	if says := a.poll(t); !says.OthersHealthy {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	f.Contacts = map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Connected: true}} // its name points here, but it runs
-	if says := a.poll(t); says.Healthy || !a.blames(StillSends, "a") {
+	if says := a.poll(t); says.OthersHealthy || !a.blames(StillSends, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	for who, r := range a.received {
 		a.received[who] = receipt{r.bytes, r.since - ContactTime}
 	}
-	if says := a.poll(t); !says.Healthy {
+	if says := a.poll(t); !says.OthersHealthy {
 		t.Errorf("it has sent nothing for a while, but counts as connected: %+v, %+v", says, a.Cause)
 	}
 	a.LostSince = 0
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 10}
-	if says := a.poll(t); !says.Healthy || !says.GraceElapsed {
+	if says := a.poll(t); !says.OthersHealthy || !says.GraceElapsed {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 	// its name points here, so no voter is connected to it, but it calls them
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20}
-	if says := a.poll(t); says.Healthy || says.GraceElapsed || !a.blames(StillSends, "a") {
+	if says := a.poll(t); says.OthersHealthy || says.GraceElapsed || !a.blames(StillSends, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
-	if says := a.poll(t); !says.Healthy {
+	if says := a.poll(t); !says.OthersHealthy {
 		t.Errorf("it has ended: %+v, %+v", says, a.Cause)
 	}
 	f.Contacts = nil
-	if says := a.poll(t); says.Healthy || !a.blames(NoMetrics, "a") {
+	if says := a.poll(t); says.OthersHealthy || !a.blames(NoMetrics, "a") {
 		t.Errorf("%+v, %+v", says, a.Cause)
 	}
 }
@@ -159,10 +159,10 @@ func TestGracePeriodRestarts(t *testing.T) {
 	}
 	time.Sleep(2 * a.in.ReplaceAfter)
 	f.Unreachable[2] = 1
-	if says := look(); says.GraceElapsed || says.Healthy {
+	if says := look(); says.GraceElapsed || says.OthersHealthy {
 		t.Errorf("b was silent: %+v", says)
 	}
-	if says := look(); says.GraceElapsed || !says.Healthy {
+	if says := look(); says.GraceElapsed || !says.OthersHealthy {
 		t.Errorf("the first steady look after that: %+v", says)
 	}
 	time.Sleep(2 * a.in.ReplaceAfter)
@@ -193,7 +193,7 @@ func TestConsultRefuses(t *testing.T) {
 	a.in.View.Peers = []barrier.PeerView{
 		{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}},
 	}
-	if says := a.poll(t); !says.Several || a.Cause.Kind != OtherCluster || a.Cause.ClusterID != "bad" {
+	if says := a.poll(t); !says.SeveralClusters || a.Cause.Kind != OtherCluster || a.Cause.ClusterID != "bad" {
 		t.Errorf("another cluster on the client port: %+v, %+v", says, a.Cause)
 	}
 }
@@ -204,19 +204,19 @@ func TestJoiningListed(t *testing.T) {
 	a.in.Disk, a.in.State.MemberID, a.in.State.ClusterID = decision.DiskJoining, clustertest.LearnerID, f.Listed.ClusterID
 	f.Listed.Members[2].IsLearner, f.Listed.Members[2].Name, f.Listed.Members[2].ClientURLs = true, "", nil
 	a.request("1", clustertest.LearnerID, "http://a:2380")
-	if says := a.poll(t); !says.OnDisk || says.Mine != decision.NewLearner || says.Proved {
+	if says := a.poll(t); !says.OwnEntryMatchesDisk || says.OwnEntry != decision.UnstartedLearner || says.QuorumConnected {
 		t.Errorf("one of two has called: %+v", says)
 	}
 	a.request("2", clustertest.LearnerID, "http://localhost:2380")
-	if says := a.poll(t); !says.Proved || !says.Localhost {
+	if says := a.poll(t); !says.QuorumConnected || !says.MembersOnLocalhost {
 		t.Errorf("both have called, one of them as localhost: %+v", says)
 	}
 	f.Listed.Members = f.Listed.Members[:2]
-	if says := a.poll(t); says.OnDisk || !says.Retryable {
+	if says := a.poll(t); says.OwnEntryMatchesDisk || !says.Retryable {
 		t.Errorf("not listed, seen once: %+v", says)
 	}
 	a.Gone -= goneTime
-	if says := a.poll(t); says.OnDisk || says.Retryable {
+	if says := a.poll(t); says.OwnEntryMatchesDisk || says.Retryable {
 		t.Errorf("not listed for a while: %+v", says)
 	}
 }
@@ -292,7 +292,7 @@ func TestLearnerIsDead(t *testing.T) {
 		a.in.View.Peers = []barrier.PeerView{{Member: barrier.Member{PeerURLs: learner.PeerURLs}}} // it has not answered
 		dead := func() bool {
 			a.prevented()
-			return a.poll(t).Dead
+			return a.poll(t).BlockedByDeadLearner
 		}
 		first := dead()
 		*now += tt.want - 1
@@ -311,7 +311,7 @@ func TestLearnerCopies(t *testing.T) {
 	a.in.View.Peers = []barrier.PeerView{{Member: barrier.Member{PeerURLs: learner.PeerURLs}, Last: barrier.ProbeResult{Busy: true}}}
 	for range 3 {
 		a.prevented()
-		if a.poll(t).Dead {
+		if a.poll(t).BlockedByDeadLearner {
 			t.Fatalf("an agent that joins counts as dead after %v", *now-time.Hour)
 		}
 		*now += time.Minute
@@ -329,7 +329,7 @@ func TestLearnerElsewhere(t *testing.T) {
 			t.Errorf("%q: no member calls this node, but %+v", name, says)
 		}
 		a.request("1", clustertest.LearnerID, "http://a:2380")
-		if says := a.poll(t); says.Retryable || says.Answers {
+		if says := a.poll(t); says.Retryable || says.OwnEntryAnswers {
 			t.Errorf("%q: the members call this node, but %+v: %+v", name, says, a.Cause)
 		}
 	}
@@ -439,7 +439,7 @@ func TestQuota(t *testing.T) {
 		for _, id := range []types.ID{1, 2} {
 			f.Set(id, func(s *etcdclient.Status) { s.DBSize = tt.size })
 		}
-		if says := a.poll(t); says.Full != (tt.status == exit.Config) || a.MayExceedQuota != (tt.warns > 0) {
+		if says := a.poll(t); says.OverLocalQuota != (tt.status == exit.Config) || a.MayExceedQuota != (tt.warns > 0) {
 			t.Errorf("%+v: %+v", tt, a.Status)
 		}
 	}
@@ -454,11 +454,11 @@ func TestLeaderCalls(t *testing.T) {
 		etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
 	a.request("2", clustertest.LearnerID, "http://b:2380")
 	a.request("3", clustertest.LearnerID, "http://d:2380")
-	if says := a.poll(t); says.Proved {
+	if says := a.poll(t); says.QuorumConnected {
 		t.Errorf("the leader has not called: %+v", says)
 	}
 	a.request("1", clustertest.LearnerID, "http://a:2380")
-	if says := a.poll(t); !says.Proved {
+	if says := a.poll(t); !says.QuorumConnected {
 		t.Errorf("the leader has called: %+v", says)
 	}
 }

@@ -57,7 +57,7 @@ type Node struct {
 type Evidence struct {
 	// Discovered is how discovery's answer relates to the data.
 	Discovered decision.Discovered
-	// Mismatch is the refusal with DiscoveredOther, and discovery's error with DiscoveredNobody.
+	// Mismatch is the refusal with DiscoveredAsOther, and discovery's error with DiscoveredWithoutSelf.
 	Mismatch error
 	// WithoutDNS is set if discovery had no usable answer.
 	WithoutDNS bool

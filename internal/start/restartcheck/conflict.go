@@ -45,7 +45,7 @@ func (c Conflict) Pause(left time.Duration) (_ time.Duration, again bool) {
 
 // conflict is the Finding for an answer that has another member or another URL at this node.
 func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) Finding {
-	f := Finding{Discovered: decision.DiscoveredOther}
+	f := Finding{Discovered: decision.DiscoveredAsOther}
 	if n.wrongScheme() {
 		cause := diagnosis.SchemeMismatch(n.State.Self, n.Etcd.PeerTLS.Scheme())
 		f.Mismatch = diagnosis.SchemeRefusal(cause, running)
@@ -98,13 +98,13 @@ func (n Node) allMoved(plan *seed.Plan) bool {
 	kept := slices.ContainsFunc(n.State.Members, func(stored seed.Member) bool {
 		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
 	})
-	return !kept && n.Disk == decision.DiskOurs && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
+	return !kept && n.Disk == decision.DiskMemberData && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
 }
 
 // wrongScheme reports whether the peers cannot reach this member, because etcd now listens with TLS and
 // its URL is http, or the reverse. A cluster of one has no peers.
 func (n Node) wrongScheme() bool {
-	if n.Disk != decision.DiskOurs || n.State.Self == nil || len(n.State.Members) < 2 {
+	if n.Disk != decision.DiskMemberData || n.State.Self == nil || len(n.State.Members) < 2 {
 		return false
 	}
 	stored := n.State.Self.PeerURLs

@@ -23,7 +23,7 @@ type Finding struct {
 	WithoutDNS bool
 	// Found is the answer if the handoff and the later steps may use it, and otherwise nil.
 	Found *peerset.Set
-	// Conflict says, with DiscoveredOther, how long to ask again before the Mismatch is final.
+	// Conflict says, with DiscoveredAsOther, how long to ask again before the Mismatch is final.
 	Conflict Conflict
 	Warnings []exit.Message
 }
@@ -41,7 +41,7 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		f := WithoutAnswer(n, l)
 		// A failed lookup does not cancel an earlier answer that omitted this node.
 		if omitted != nil && f.Discovered == decision.DiscoveredNothing {
-			f.Discovered = decision.DiscoveredNobody
+			f.Discovered = decision.DiscoveredWithoutSelf
 			f.Mismatch = omitted
 		}
 		if n.wrongScheme() {
@@ -79,7 +79,7 @@ func WithoutAnswer(n Node, l Lookup) Finding {
 	f := Finding{Discovered: decision.DiscoveredNothing, WithoutDNS: true}
 	switch kind := errorKind(l.Err); {
 	case l.omitsNode():
-		f.Discovered = decision.DiscoveredNobody
+		f.Discovered = decision.DiscoveredWithoutSelf
 		f.Mismatch = l.Err
 		f.Found = &l.Found
 	case kind == discovery.Unusable:
@@ -124,7 +124,7 @@ func CompareList(n Node, found peerset.Set) Finding {
 	}
 	c := n.State.Compare(plan)
 	mismatch := n.Facts.ForeignData(c, plan, addressOf(c.StoredSelf.PeerURLs, found.Peer()), nil)
-	return Finding{Discovered: decision.DiscoveredOther, Mismatch: mismatch}
+	return Finding{Discovered: decision.DiscoveredAsOther, Mismatch: mismatch}
 }
 
 // CompareToken warns if the configured token is not the one that the data was made for.
@@ -147,7 +147,7 @@ func Disagreement(err error) exit.Message {
 // NeedsPeers reports whether Compare needs the running members. It does if discovery has another URL for
 // this node than the data, because the cluster may have updated that URL.
 func NeedsPeers(n Node, l Lookup) bool {
-	return n.Disk == decision.DiskOurs && l.Plan != nil && !n.State.Compare(l.Plan).SameMember
+	return n.Disk == decision.DiskMemberData && l.Plan != nil && !n.State.Compare(l.Plan).SameMember
 }
 
 // Running returns the running members of this disk's cluster that list this member.
@@ -195,7 +195,7 @@ func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
 	if addressOf(c.StoredSelf.PeerURLs, found.Peer()) {
 		return true
 	}
-	return n.Disk == decision.DiskOurs && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs)
+	return n.Disk == decision.DiskMemberData && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs)
 }
 
 // schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.

@@ -52,8 +52,8 @@ func member(t *testing.T, stored peerset.Set) Node {
 		Kind: seed.Valid, DataDir: dir.DataDir, ClusterID: plan.ClusterID, MemberID: plan.MemberID, Self: &plan.Self, Members: plan.Members,
 	}
 	return Node{
-		Etcd: etcd, State: state, Disk: decision.DiskOurs, Dir: dir, Log: zap.NewNop(),
-		Facts: &diagnosis.Facts{Etcd: etcd, State: state, Disk: decision.DiskOurs, Plan: plan},
+		Etcd: etcd, State: state, Disk: decision.DiskMemberData, Dir: dir, Log: zap.NewNop(),
+		Facts: &diagnosis.Facts{Etcd: etcd, State: state, Disk: decision.DiskMemberData, Plan: plan},
 	}
 }
 
@@ -80,8 +80,8 @@ func (w want) check(t *testing.T, f Finding) {
 }
 
 func TestCompare(t *testing.T) {
-	const self, other = decision.DiscoveredSelf, decision.DiscoveredOther
-	const nobody, nothing = decision.DiscoveredNobody, decision.DiscoveredNothing
+	const self, other = decision.DiscoveredSelf, decision.DiscoveredAsOther
+	const nobody, nothing = decision.DiscoveredWithoutSelf, decision.DiscoveredNothing
 	timeout, notSelf := &discovery.Error{Kind: discovery.Retry}, &discovery.Error{Kind: discovery.NotSelf}
 	trio, swapped, moved := peers("m1", "m2", "m3"), peers("m2", "m1", "m3"), peers("m1=new", "m2", "m3")
 	named := peers("m1", "m2", "m3")
@@ -187,7 +187,7 @@ func TestCompareList(t *testing.T) {
 		{"the stored URL is not listed", peers("m4", "m2"), nil, want{discovered: decision.DiscoveredNothing}},
 		{"the stored name", peers("m1=m0", "m2=m1"), nil, stale},
 		{"the stored URL is advertised", peers("m0", "m2=m1"), urls("m1"), stale},
-		{"another member", peers("m2", "m1"), urls("m2"), want{decision.DiscoveredOther, exit.Foreign, "foreign-data", ""}},
+		{"another member", peers("m2", "m1"), urls("m2"), want{decision.DiscoveredAsOther, exit.Foreign, "foreign-data", ""}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := member(t, peers("m1", "m2", "m3"))

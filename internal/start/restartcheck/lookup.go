@@ -70,14 +70,14 @@ func LookUp(ctx context.Context, n Node, finder *peerset.Finder, source discover
 
 func (n Node) lookUp(ctx context.Context, finder *peerset.Finder, source discovery.Provider) Lookup {
 	// Other members may be waiting for a pending seed, so its lookup is not retried.
-	retry := n.Disk == decision.DiskOurs || n.Disk == decision.DiskRemoved
+	retry := n.Disk == decision.DiskMemberData || n.Disk == decision.DiskRemoved
 	answer := finder.Ask(ctx, source, retry)
 	found, err := finder.Identify(answer)
 	l := Lookup{Answer: answer, Found: found, Err: err, Seen: found.Peers}
 
 	// Discovery rejects an answer with more peers than --size, although such an answer shows which member
 	// this node is. It is fetched again without the limit, and counts if it contradicts the data.
-	if errorKind(err) == discovery.Unusable && n.Disk == decision.DiskOurs && n.Mode != decision.CheckOff {
+	if errorKind(err) == discovery.Unusable && n.Disk == decision.DiskMemberData && n.Mode != decision.CheckOff {
 		l.Seen = finder.AnySize(ctx, barrier.MaxMembers)
 		if answer.Err != nil {
 			l.Answer.Peers = l.Seen

@@ -70,7 +70,7 @@ func (n Node) verdictDisk(notes seed.Notes) verdict.Disk {
 	s := n.State
 	d := verdict.Disk{
 		Cluster: s.ClusterID.String(), Member: s.MemberID.String(), PeerURLs: n.storedURLs(),
-		Pristine: s.Pristine, JustRestored: s.JustRestored, Removed: n.Disk == decision.DiskRemoved,
+		NeverRan: s.Pristine, JustRestored: s.JustRestored, Removed: n.Disk == decision.DiskRemoved,
 	}
 	if n.Discovered == decision.DiscoveredSelf {
 		d.PeerURLs = slices.Concat(d.PeerURLs, n.Found.Peer().PeerURLs)
@@ -124,7 +124,7 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 	if prober.Dial == nil {
 		prober.Dial = finder.DialAsEtcd(n.Seen, storedHosts(peers))
 	}
-	ask, err := prober.Etcds()
+	ask, err := prober.AskEtcdFunc()
 	if err != nil {
 		return nil, []exit.Message{Failure("cannot ask the peers", err)}
 	}
@@ -137,7 +137,7 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 	}
 	answers := make(chan answer, len(peers))
 	for i, p := range peers {
-		peers[i].Pending = true
+		peers[i].AnswerPending = true
 		go func() {
 			got := answer{peer: i}
 			got.err = panics.Catch(func() error {
@@ -153,10 +153,10 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 		if got.err != nil {
 			warnings = append(warnings, Failure("cannot ask "+p.Name, got.err))
 		}
-		got.IsMember = got.IsMember && !n.isOwnAddr(finder, got.Addr) // verify may be given a backup of the etcd that runs here
+		got.IsAskingMember = got.IsAskingMember && !n.isOwnAddr(finder, got.Addr) // verify may be given a backup of the etcd that runs here
 		p.Answer = got.EtcdAnswer
-		p.Pending = false
-		if verdict.Settled(d, peers) {
+		p.AnswerPending = false
+		if verdict.StartIsCertain(d, peers) {
 			cancel()
 		}
 	}

@@ -15,12 +15,12 @@ import (
 func CompareRemoved(n Node, l Lookup) decision.Discovered {
 	switch {
 	case l.omitsNode():
-		return decision.DiscoveredNobody
+		return decision.DiscoveredWithoutSelf
 	case l.Err != nil:
 		n.Log.Debug("discovery has no complete answer", zap.Error(l.Err))
 		return decision.DiscoveredNothing
 	case len(n.storedURLs()) > 0 && !n.isStored(l.Found.Peer()):
-		return decision.DiscoveredOther
+		return decision.DiscoveredAsOther
 	}
 	return decision.DiscoveredSelf
 }
@@ -59,7 +59,7 @@ func MayRejoin(n Node, result verdict.Result, graceLeft time.Duration) (_ decisi
 		return decision.RejoinNever, err.Error()
 	}
 	switch {
-	case removed && !result.Quorum:
+	case removed && !result.WitnessesAreQuorum:
 		return decision.RejoinLater, "no quorum of the voters has confirmed the removal"
 	case removed && graceLeft > 0:
 		return decision.RejoinLater, "--replace-after " + n.ReplaceAfter.String() + " has not passed, and the removal may be planned"

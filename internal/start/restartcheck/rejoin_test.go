@@ -30,11 +30,11 @@ func TestMayRejoin(t *testing.T) {
 		{"a minority reports it", func(in *input) { in.Proof = verdict.Unconfirmed }, later, "no majority"},
 		{"the only other voter reports it", func(in *input) { in.Proof = verdict.Unprovable }, never, "--force-new-cluster"},
 		{"discovery does not answer", func(in *input) { in.Discovered = decision.DiscoveredNothing }, later, "no complete answer"},
-		{"discovery lacks this node", func(in *input) { in.Discovered = decision.DiscoveredNobody }, never, "does not list"},
+		{"discovery lacks this node", func(in *input) { in.Discovered = decision.DiscoveredWithoutSelf }, never, "does not list"},
 		{"discovery lacks the witnesses", func(in *input) { in.Witnesses = []verdict.Peer{{}} }, later, "no discovered member"},
 		{"no password", func(in *input) { in.SeedingErr = errors.New("no password") }, later, "no password"},
 		{"no room", func(in *input) { in.State.DBSize = 1 << 60 }, never, "space"},
-		{"no quorum", func(in *input) { in.Quorum = false }, later, "no quorum"},
+		{"no quorum", func(in *input) { in.WitnessesAreQuorum = false }, later, "no quorum"},
 		{"within the grace period", func(in *input) { in.graceLeft = time.Second }, later, "--replace-after"},
 		{"rolled back, with join", func(in *input) { in.Verdict = verdict.RolledBack }, never, ""},
 		{"rolled back, with replace", func(in *input) {
@@ -44,8 +44,11 @@ func TestMayRejoin(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := input{
-				Node:   member(t, peers("m1", "m2", "m3")),
-				Result: verdict.Result{Verdict: verdict.Removed, Proof: verdict.Proven, Quorum: true, Witnesses: []verdict.Peer{{Discovered: true}}},
+				Node: member(t, peers("m1", "m2", "m3")),
+				Result: verdict.Result{
+					Verdict: verdict.Removed, Proof: verdict.Proven, WitnessesAreQuorum: true,
+					Witnesses: []verdict.Peer{{Discovered: true}},
+				},
 			}
 			in.Joins = true
 			in.IfRunning = decision.Join

@@ -21,7 +21,7 @@ type Resolver func(ctx context.Context, host string) []netip.Addr
 // machines. It then returns the Finding that replaces the conflict. It resolves the stored hosts, so it
 // is not for an answer that agrees with the data.
 func Renamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding, renamed bool) {
-	if n.Disk != decision.DiskOurs || n.State.PackageDefault || n.wrongScheme() {
+	if n.Disk != decision.DiskMemberData || n.State.PackageDefault || n.wrongScheme() {
 		return Finding{}, false
 	}
 	hosts := resolveStored(ctx, n.State.Members, resolve)

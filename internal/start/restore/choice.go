@@ -55,7 +55,7 @@ type answers map[string]barrier.Answer
 func (heard answers) update(view *barrier.View) {
 	for i := range view.Peers {
 		switch p := &view.Peers[i]; {
-		case p.Status.Agrees(), p.Status == barrier.OtherPlan:
+		case p.Status.SamePlan(), p.Status == barrier.OtherPlan:
 			heard[p.Member.ID] = p.Last.Answer
 		case p.Status.Etcd():
 			delete(heard, p.Member.ID)
@@ -97,8 +97,8 @@ func (heard answers) offers(view *barrier.View) (offers []snapshot.Offer) {
 	for i := range list {
 		lowest := i == 0 && lower > 0
 		switch r := list[i].Restore; {
-		case r.Own != "":
-			offers = append(offers, snapshot.Offer{Name: r.Own, Revision: r.Revision})
+		case r.OwnChoice != "":
+			offers = append(offers, snapshot.Offer{Name: r.OwnChoice, Revision: r.Revision})
 		case r.Snapshot != "" && lowest: // an earlier release, which follows only a lower ID
 			offers = append(offers, snapshot.Offer{Name: r.Snapshot})
 		}
@@ -173,11 +173,11 @@ func (s *State) Announced() (choice barrier.Restore) {
 		choice.Bump = s.bump
 	}
 	choice.AwaitsVolume = s.awaitsVolume && s.chosen.name != ""
-	// Without Own, peers take Snapshot for this member's own choice. A name that it only follows is
+	// Without OwnChoice, peers take Snapshot for this member's own choice. A name that it only follows is
 	// therefore announced only once it was read, because the member may then commit to it.
 	if s.own.Name != "" || s.staged != nil {
 		choice.Snapshot = s.chosen.name
-		choice.Own = s.own.Name
+		choice.OwnChoice = s.own.Name
 		choice.Revision = s.own.Revision
 	}
 	return choice

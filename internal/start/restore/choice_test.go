@@ -76,7 +76,7 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 		emptied = "etcd-20260301T040000.000Z-b2-r1.db"
 	)
 	announces := func(restores, chosen string) barrier.Answer {
-		return barrier.Answer{Restore: barrier.Restore{Snapshot: restores, Own: chosen}}
+		return barrier.Answer{Restore: barrier.Restore{Snapshot: restores, OwnChoice: chosen}}
 	}
 	committed := announces(older, "")
 	committed.Roster = seed.Roster{{}}
@@ -106,7 +106,7 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 func TestAnnouncesWhatItRestores(t *testing.T) {
 	t.Parallel()
 	s := State{own: ownChoice{Offer: snapshot.Offer{Name: "a.db", Revision: 5}}, chosen: locationChoice{name: "b.db", followed: true}}
-	if got, want := s.Announced(), (barrier.Restore{Snapshot: "b.db", Own: "a.db", Revision: 5}); got != want {
+	if got, want := s.Announced(), (barrier.Restore{Snapshot: "b.db", OwnChoice: "a.db", Revision: 5}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	s.own = ownChoice{} // it has followed a committed peer

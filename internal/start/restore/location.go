@@ -90,7 +90,7 @@ func PeersDiffer(view *barrier.View) bool {
 func (s *State) unheard(view *barrier.View) []barrier.PeerView {
 	return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool {
 		_, heard := s.heard[p.Member.ID]
-		return p.LeftOut || (heard && p.Answered)
+		return p.LeftOut || (heard && p.GotAnswer)
 	})
 }
 
@@ -313,7 +313,7 @@ func (s *State) LocationTimeout(ctx context.Context, view *barrier.View) ([]barr
 		return nil, withNote(&late)
 	}
 	if s.chosen.empty || s.staged != nil {
-		return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.Agrees() }), nil
+		return slices.DeleteFunc(slices.Clone(view.Peers), func(p barrier.PeerView) bool { return p.LeftOut || p.Status.SamePlan() }), nil
 	}
 	return s.unheard(view), nil
 }

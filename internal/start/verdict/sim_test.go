@@ -63,7 +63,7 @@ func (w *world) answer(node int, d Disk) (a barrier.EtcdAnswer) {
 		a.Members = append(a.Members, barrier.Member{ID: strconv.Itoa(m), PeerURLs: url(m), Started: slices.Contains(p.started, m)})
 	}
 	if p.disk.Cluster == d.Cluster {
-		a.IsMember = p.disk.Member == d.Member
+		a.IsAskingMember = p.disk.Member == d.Member
 		a.Removed = slices.ContainsFunc(p.removed, func(m int) bool { return strconv.Itoa(m) == d.Member })
 	}
 	return a
@@ -75,13 +75,13 @@ func (w *world) check(p *process) Result {
 	for i := range w.nodes {
 		stored := slices.Contains(p.members, i)
 		peers = append(peers, Peer{
-			URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, Pending: true,
+			URLs: url(i), Own: url(i)[0] == p.disk.PeerURLs[0], Stored: stored, Voter: stored, AnswerPending: true,
 			Discovered: true, FromSource: !w.fromList,
 		})
 	}
 	for _, i := range w.Perm(len(peers)) {
-		peers[i].Answer, peers[i].Pending = w.answer(i, p.disk), false
-		if Settled(p.disk, peers) {
+		peers[i].Answer, peers[i].AnswerPending = w.answer(i, p.disk), false
+		if StartIsCertain(p.disk, peers) {
 			break
 		}
 	}
@@ -286,11 +286,11 @@ func scenarios() map[string]func(*world) error {
 		},
 		"a clone": func(w *world) error { return want(w.check(w.member("old", 0, w.all)).Verdict, Duplicate) },
 		"a seed is rolled back": func(w *world) error {
-			w.nodes[0].disk.Pristine, w.nodes[1].running = true, w.IntN(2) == 0
+			w.nodes[0].disk.NeverRan, w.nodes[1].running = true, w.IntN(2) == 0
 			return want(w.restart(0), RolledBack)
 		},
 		"a seed starts late": func(w *world) error {
-			w.nodes[0].disk.Pristine = true
+			w.nodes[0].disk.NeverRan = true
 			for _, p := range w.nodes {
 				p.started = w.all[1:]
 			}
@@ -308,8 +308,8 @@ func scenarios() map[string]func(*world) error {
 				p.members, p.removed, p.running = w.all[1:], []int{0}, p == w.nodes[1] || w.IntN(2) == 0
 			}
 			r := w.check(w.nodes[0])
-			if quorum := w.runningOld() > (len(w.nodes)-1)/2; r.Quorum != quorum {
-				return fmt.Errorf("quorum %t with %d running members", r.Quorum, w.runningOld())
+			if quorum := w.runningOld() > (len(w.nodes)-1)/2; r.WitnessesAreQuorum != quorum {
+				return fmt.Errorf("quorum %t with %d running members", r.WitnessesAreQuorum, w.runningOld())
 			}
 			if proven := w.runningOld() > len(w.nodes)/2; (r.Proof == Proven) != proven {
 				return fmt.Errorf("proof %d with %d running members", r.Proof, w.runningOld())
@@ -395,14 +395,14 @@ func TestSettled(t *testing.T) {
 	w := newWorld(1, Decide)
 	d := w.nodes[0].disk
 	peers := []Peer{
-		{URLs: url(0), Own: true, Stored: true, Voter: true, Pending: true},
+		{URLs: url(0), Own: true, Stored: true, Voter: true, AnswerPending: true},
 		{URLs: url(1), Stored: true, Voter: true, Answer: w.answer(1, d)},
-		{URLs: url(2), Stored: true, Voter: true, Pending: true},
+		{URLs: url(2), Stored: true, Voter: true, AnswerPending: true},
 	}
-	if Settled(d, peers) {
+	if StartIsCertain(d, peers) {
 		t.Error("settled before the own URL has answered")
 	}
-	if peers[0].Pending = false; !Settled(d, peers) {
+	if peers[0].AnswerPending = false; !StartIsCertain(d, peers) {
 		t.Error("a quorum does not settle the start")
 	}
 }

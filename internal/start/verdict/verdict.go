@@ -28,7 +28,7 @@ import (
 type Disk struct {
 	Cluster, Member string
 	PeerURLs        []string
-	Pristine        bool     // no etcd has run on it
+	NeverRan        bool     // no etcd has run on it
 	JustRestored    bool     // etcdutl or etcdctl has restored it, and no leader has written to it
 	Removed         bool     // it records the removal of its own member
 	Predecessor     string   // the cluster that it was recovered from, if known
@@ -44,8 +44,8 @@ type Peer struct {
 	Voter      bool // the data lists it as a voter
 	Discovered bool // a discovery source or initial-cluster lists it
 	FromSource bool // a discovery source lists it, which is more current than initial-cluster
-	// Pending is set while its answer may still arrive.
-	Pending bool
+	// AnswerPending is set while its answer may still arrive.
+	AnswerPending bool
 	// Answer is the zero value unless an etcd has answered.
 	Answer barrier.EtcdAnswer
 }
@@ -69,8 +69,8 @@ type Result struct {
 	Witnesses []Peer // the peers whose answers the verdict rests on
 	// Proof says, with Removed, how certain the removal is.
 	Proof Proof
-	// Quorum is set with Removed if the witnesses are a quorum of the present voters.
-	Quorum bool
+	// WitnessesAreQuorum is set with Removed if the witnesses are a quorum of the present voters.
+	WitnessesAreQuorum bool
 }
 
 // Proof is the certainty of a removal. A member that was started with --force-new-cluster reports all
@@ -95,16 +95,16 @@ func (r Result) Cluster() string {
 // Decide applies the table.
 func Decide(d Disk, peers []Peer) Result {
 	ours := filter(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
-	duplicates := filter(ours, func(p Peer) bool { return p.Own && p.Answer.IsMember })
+	duplicates := filter(ours, func(p Peer) bool { return p.Own && p.Answer.IsAskingMember })
 	if len(duplicates) > 0 {
 		return Result{Verdict: Duplicate, Witnesses: duplicates}
 	}
 	reportRemoved := filter(ours, func(p Peer) bool { return p.Answer.Removed })
 	if len(reportRemoved) > 0 && !d.listedByQuorum(peers) {
-		return Result{Verdict: Removed, Witnesses: reportRemoved, Proof: d.proof(peers), Quorum: isQuorum(reportRemoved)}
+		return Result{Verdict: Removed, Witnesses: reportRemoved, Proof: d.removalProof(peers), WitnessesAreQuorum: isQuorum(reportRemoved)}
 	}
-	reportStarted := filter(ours, func(p Peer) bool { return d.entryAt(p).Started })
-	if len(reportStarted) > 0 && d.Pristine {
+	reportStarted := filter(ours, func(p Peer) bool { return d.ownEntryAt(p).Started })
+	if len(reportStarted) > 0 && d.NeverRan {
 		return Result{Verdict: RolledBack, Witnesses: reportStarted}
 	}
 	var result Result
@@ -123,14 +123,14 @@ func Decide(d Disk, peers []Peer) Result {
 	return result
 }
 
-// Settled reports whether etcd may start whatever the pending peers answer.
-func Settled(d Disk, peers []Peer) bool {
-	ownPending := slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.Pending })
-	if d.Pristine || d.Removed || len(d.ReplacedBy) > 0 || ownPending {
+// StartIsCertain reports whether etcd may start whatever the pending peers answer.
+func StartIsCertain(d Disk, peers []Peer) bool {
+	ownPending := slices.ContainsFunc(peers, func(p Peer) bool { return p.Own && p.AnswerPending })
+	if d.NeverRan || d.Removed || len(d.ReplacedBy) > 0 || ownPending {
 		return false
 	}
 	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
-	possibleRivals := count(peers, func(p Peer) bool { return p.Pending || d.isRival(p) || (p.FromSource && d.isOther(p)) })
+	possibleRivals := count(peers, func(p Peer) bool { return p.AnswerPending || d.isRival(p) || (p.FromSource && d.inOtherCluster(p)) })
 	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
 }
 
@@ -154,9 +154,9 @@ func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
 	return len(rivals) > ours+1 && (mostStored || mostDiscovered)
 }
 
-// proof weighs the reports of a removal. It counts against the stored voters, because a witness may
+// removalProof weighs the reports of a removal. It counts against the stored voters, because a witness may
 // list nobody but itself.
-func (d Disk) proof(peers []Peer) Proof {
+func (d Disk) removalProof(peers []Peer) Proof {
 	voters := filter(peers, func(p Peer) bool { return p.Voter })
 	others := filter(voters, func(p Peer) bool { return !p.Own })
 	reports := count(others, func(p Peer) bool { return p.Answer.Removed })
@@ -179,15 +179,15 @@ func (d Disk) rivals(peers []Peer) []Peer {
 	return filter(peers, func(p Peer) bool { return d.isRival(p) || (p.FromSource && atStoredURL(p.Answer.ClusterID)) })
 }
 
-// isOther reports whether p has answered for another cluster.
-func (d Disk) isOther(p Peer) bool {
+// inOtherCluster reports whether p has answered for another cluster.
+func (d Disk) inOtherCluster(p Peer) bool {
 	return p.Answer.ClusterID != "" && p.Answer.ClusterID != d.Cluster
 }
 
 // isRival reports whether p belongs to another cluster that uses this cluster's URLs. A stale address
 // can lead to an unrelated etcd, which lists none of them.
 func (d Disk) isRival(p Peer) bool {
-	if !d.isOther(p) {
+	if !d.inOtherCluster(p) {
 		return false
 	}
 	_, listsNode := p.Answer.MemberAt(d.PeerURLs)
@@ -195,8 +195,8 @@ func (d Disk) isRival(p Peer) bool {
 	return listsNode || (p.Stored && listsItself)
 }
 
-// entryAt returns this member's entry in the list of p, or the zero value.
-func (d Disk) entryAt(p Peer) barrier.Member {
+// ownEntryAt returns this member's entry in the list of p, or the zero value.
+func (d Disk) ownEntryAt(p Peer) barrier.Member {
 	for _, m := range p.Answer.Members {
 		if m.ID == d.Member && p.Answer.ClusterID == d.Cluster {
 			return m
@@ -210,7 +210,7 @@ func (d Disk) entryAt(p Peer) barrier.Member {
 func (d Disk) listedByQuorum(peers []Peer) bool {
 	voters := filter(peers, func(p Peer) bool { return p.Voter })
 	own := count(voters, func(p Peer) bool { return p.Own })
-	others := count(voters, func(p Peer) bool { return !p.Own && d.entryAt(p).ID != "" })
+	others := count(voters, func(p Peer) bool { return !p.Own && d.ownEntryAt(p).ID != "" })
 	return others > 0 && own+others > len(voters)/2
 }
 
