@@ -38,7 +38,7 @@ func newAPI(t *testing.T) *api {
 	pool.AppendCertsFromPEM(ca)
 	return &api{
 		kube: http.Client{
-			Timeout: 5 * time.Second,
+			Timeout: time.Minute,
 			Transport: &http.Transport{
 				TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, MinVersion: tls.VersionTLS12},
 			},

@@ -68,8 +68,9 @@ func TestBase(t *testing.T) {
 	// All pods come back at the same time, with addresses that others had, while DNS still
 	// returns the old ones.
 	step("all pods deleted under a DNS cache", func(t *testing.T) {
-		control(t, "dns", "30")
-		t.Cleanup(func() { control(t, "dns", "0") })
+		withDNSCache(t)
+		control(t, "family", "4", "8")
+		t.Cleanup(func() { control(t, "family", "4") })
 		held := map[string]string{}
 		reused := false
 		for round := 1; round <= 5 && !reused; round++ {

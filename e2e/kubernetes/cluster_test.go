@@ -83,6 +83,18 @@ func control(t *testing.T, command string, args ...string) {
 	}
 }
 
+// withDNSCache makes CoreDNS cache its answers for 30 s until the test ends. That applies to the whole
+// cluster, so only the test's subtests may run in parallel. A cache that is already on stays on.
+func withDNSCache(t *testing.T) {
+	t.Helper()
+	dir, _ := work(t)
+	if strings.Contains(must(t, "cat %s/Corefile", dir), "cache 30") {
+		return
+	}
+	control(t, "dns", "30")
+	t.Cleanup(func() { control(t, "dns", "0") })
+}
+
 // eventually waits until the function reports no problem.
 func eventually(t *testing.T, limit time.Duration, what string, try func() error) {
 	t.Helper()
@@ -145,7 +157,7 @@ func reclaim(t *testing.T) {
 	t.Helper()
 	dir, _ := work(t)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `
-exec 9>"$1/run/reclaim.lock" && flock 9 # tests may run side by side on a cluster that was kept
+exec 9>"$1/run/reclaim.lock" && flock 9 # tests may run side by side
 kubectl get pv -o json | jq -r '.items[] | select(.status.phase == "Released") | .metadata.name' | while read -r pv; do
 	find "$1/pv/${pv#pv-}" -mindepth 1 -delete
 	kubectl patch pv "$pv" --type=json -p '[{"op": "remove", "path": "/spec/claimRef"}]'
@@ -248,16 +260,14 @@ func (p pod) refusal() (status int, message string) {
 // pods lists the etcd pods of a namespace by name.
 func pods(t *testing.T, ns string) map[string]pod {
 	t.Helper()
-	out, err := sh(t, fmt.Sprintf("kubectl -n %s get pods -l app.kubernetes.io/name=etcd -o json", ns))
+	server := newAPI(t)
+	defer server.kube.CloseIdleConnections()
+	list, err := server.pods(context.WithoutCancel(t.Context()), ns)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var list struct{ Items []pod }
-	if err := json.Unmarshal([]byte(out), &list); err != nil {
-		t.Fatal(err)
-	}
 	found := map[string]pod{}
-	for _, p := range list.Items {
+	for _, p := range list {
 		found[p.Metadata.Name] = p
 	}
 	return found

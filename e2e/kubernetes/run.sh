@@ -65,7 +65,8 @@ fi
 export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.timeout "${ETCDINIT_K8S_TIMEOUT:-85m}" "$@" &
+# A node with two cores has room for the CPU requests of four tests.
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.parallel 4 -test.timeout "${ETCDINIT_K8S_TIMEOUT:-85m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status
