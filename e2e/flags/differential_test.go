@@ -1,7 +1,13 @@
 //go:build e2e
 
 // Package flags_test compares what etcd makes of each flag and variable with what it makes of the file
-// that etcdinit init --config-out writes from them. docs/design/flags.md has the allowed results.
+// that etcdinit init --config-out writes from them. For 3.5 to 3.7 it runs etcd's own parsers. etcd 3.4 is
+// started instead, which shows only the settings that it logs.
+//
+// If stock etcd starts with a flag, the file must give the same configuration, or init must exit with 20.
+// If stock etcd exits, init exits with 20 on an empty disk, and warns a member with data. A value that
+// etcd cannot read stays in the file, so that etcd exits as it would with the flag. exceptions_test.go
+// lists the exceptions with their reasons.
 package flags_test
 
 import (

@@ -130,7 +130,7 @@ func (s *site) removedIn(path string) (count int) {
 	return count
 }
 
-// restoredMembers is the table "Who the members are" in docs/design/restore.md, for a snapshot of several
+// restoredMembers is a model of restore.Settings.Members, for a snapshot of several
 // members that has this node.
 func (m *machine) restoredMembers(snapshot membership) []*machine {
 	describesNewCluster := len(except(m.list, snapshot.members...)) > snapshot.removed

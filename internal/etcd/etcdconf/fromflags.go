@@ -18,8 +18,8 @@ func (c *Config) SetDefaultLogLevel(level string) {
 	}
 }
 
-// fromFlags makes the file that means to etcd what the flags and variables mean. docs/design/flags.md has
-// the rules.
+// fromFlags makes the file that means to etcd what the flags and variables mean. An empty value stays in
+// the file, because it can be a restriction: --auth-token= turns password logins off.
 func (c *Config) fromFlags() (*document, error) {
 	top := &yamlv3.Node{Kind: yamlv3.MappingNode, Tag: "!!map"}
 	var flags []string
@@ -73,7 +73,7 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 	// has no other key, and only for the minors with which they are tested.
 	field := key{path: tlsInfoPath(flag)}
 	switch {
-	case flag == "experimental-snapshot-catchup-entries":
+	case flag == "experimental-snapshot-catchup-entries": // etcd spells the key differently.
 		return []key{allKeys()["!experimental-snapshot-catch-up-entries"]}, nil
 	case flag == skipSAN && r.before(6, 0):
 		field.kind = boolean
@@ -82,7 +82,7 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 		if s.value == "" { // These releases then allow every name.
 			return nil, nil
 		}
-		if !r.before(5, 14) {
+		if !r.before(5, 14) { // etcd 3.5.14 overwrites the undocumented fields.
 			return nil, withHint(invalidf("--config-out would lose %s", s.place), flagsOnly,
 				fmt.Sprintf("the key %s works only from etcd 3.5.15 on", k.yamlPath()))
 		}

@@ -15,7 +15,7 @@ import (
 // Restorable is the answer to whether a restore from the location would yield this cluster's data.
 type Restorable int
 
-// The answers. docs/design/backup.md has their table.
+// The answers. Unknown means that the run could not read the location, or lacks a key.
 const (
 	Unknown Restorable = iota
 	Yes

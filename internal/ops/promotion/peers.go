@@ -34,7 +34,7 @@ func peerAccess(etcd *etcdconf.Config) etcdclient.Access {
 }
 
 // askPeerPort continues a step in which no client port has listed the members. The peer port needs no
-// login, so it can show that nothing is left to do. docs/design/join.md has the table.
+// login, so it can show that nothing is left to do.
 func (p *Promotion) askPeerPort(ctx context.Context, listErr error) (votes bool, err error) {
 	failed := errors.As(listErr, new(*etcdclient.Error)) && exit.Refusal(listErr) == nil
 	if !failed || p.mine.IsLearner || p.opts.PeerList == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// AddrSearch finds the address for --listen-self. docs/design/restart.md has the order of its sources.
+// AddrSearch finds the address for --listen-self. docs/design/restart.md has what it guarantees.
 type AddrSearch struct {
 	Finder   *peerset.Finder
 	PeerURLs []string         // the member's own

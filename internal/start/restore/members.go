@@ -46,8 +46,9 @@ func (s Settings) ReadsFirst() bool {
 	return !s.DescribesNewCluster() || (s.Size != len(s.List) && !s.NamedFile)
 }
 
-// Members returns the members of a cluster that is restored from a snapshot. The cases are the rows of
-// "Who the members are" in docs/design/restore.md, from the second on. The first needs no snapshot.
+// Members returns the members of a cluster that is restored from a snapshot. etcd's list may be years
+// old, and a snapshot is usually an hour old, so the snapshot wins unless a case gives a reason against
+// it. "Who the members are" in docs/design/restore.md has the gaps that remain.
 func (s Settings) Members(snapshot Recorded) Members {
 	started := snapshot.Started()
 	self := indexOf(started, s.Self)
@@ -57,16 +58,24 @@ func (s Settings) Members(snapshot Recorded) Members {
 	hadPeers := len(all) > 1 && indexOf(all, s.Self) >= 0
 	switch {
 	case s.Size == len(s.List), s.DescribesNewCluster() && s.NamedFile:
+		// The operator has confirmed the list. This is how --size 1 restores alone.
 		return listed
 	case several && !snapshot.explains(s.List) && (!s.Existing || Includes(s.List, started)):
+		// The list is newer than the snapshot, or describes another cluster. With the state "existing",
+		// it counts only if it omits no member that may still have data.
 		return listed
 	case len(started) > 1 && self >= 0:
+		// The list may be incomplete, or name members that were removed long ago.
 		return Members{Origin: SnapshotMembers, List: started, Self: started[self].Name}
 	case several:
+		// The snapshot gives this node no peers, so only the list can name them.
 		return listed
 	case !s.Existing && !hadPeers:
+		// Nothing names a peer. A peer that had never started counts here, because leaving it out must
+		// not make this node restore alone.
 		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}
 	}
+	// This node had peers, but they are unknown. It needs a complete list, or --size 1.
 	return Members{Origin: Nobody}
 }
 

@@ -99,18 +99,22 @@ func suggestsSnapshot(file snapstore.Entry) bool {
 }
 
 // mayContainSnapshot judges a file that does not begin like a database. head and content are unpacked.
+// In doubt the file counts, because a restore would otherwise take older data or start empty.
 func mayContainSnapshot(file snapstore.Entry, head []byte, content io.ReaderAt) bool {
 	begins := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
 	encrypted := []string{"-----BEGIN PGP MESSAGE", "Salted__", "U2FsdGVkX1"}
 	const tarMagicAt = 257
 	switch {
 	case file.Size < headSize:
+		// No snapshot is that small.
 		return false
 	case namesUnknownFormat(file.Name), slices.ContainsFunc(encrypted, begins), packingOf(head) != unpacked:
+		// The encryption or compression is not supported, so the content is unknown.
 		return true
 	case len(head) == headSize && bytes.HasPrefix(head[tarMagicAt:], []byte("ustar")):
 		return tarMayContainSnapshot(content)
 	}
+	// Text, a program and any other known format are not snapshots.
 	return http.DetectContentType(head) == "application/octet-stream" && !begins("\x7fELF") && suggestsSnapshot(file)
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
 
-// docs/design/restore.md has the tables that Listing.Newest follows. "Ours" are the files with the names
+// docs/design/restore.md has the rules that Listing.Newest follows. "Ours" are the files with the names
 // of `snapshot save`, which are never opened. "Others" are the files of other tools.
 
 const (
