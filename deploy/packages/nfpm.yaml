@@ -27,6 +27,7 @@ contents:
 - {src: "${STAGE}/etcdinit", dst: /usr/bin/etcdinit, expand: true, file_info: {mode: 0755}}
 - {src: deploy/systemd/oneshot/etcdinit.service, dst: /usr/lib/systemd/system/etcdinit.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/promote/etcdinit-promote.service, dst: /usr/lib/systemd/system/etcdinit-promote.service, file_info: {mode: 0644}}
+- {src: deploy/systemd/promote/etcdinit-promote-wait.service, dst: /usr/lib/systemd/system/etcdinit-promote-wait.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/snapshot/etcdinit-snapshot.service, dst: /usr/lib/systemd/system/etcdinit-snapshot.service, file_info: {mode: 0644}}
 - {src: deploy/systemd/snapshot/etcdinit-snapshot.timer, dst: /usr/lib/systemd/system/etcdinit-snapshot.timer, file_info: {mode: 0644}}
 - {src: deploy/systemd/defrag/etcdinit-defrag.service, dst: /usr/lib/systemd/system/etcdinit-defrag.service, file_info: {mode: 0644}}

@@ -119,12 +119,17 @@ func TestProcIsReadable(t *testing.T) {
 // A learner may become ready only through its promotion, so the promotion must not wait for that.
 // It must wait for etcdinit, which writes the data directory and the debian form's settings.
 func TestPromotionStartsBeforeEtcdIsReady(t *testing.T) {
+	const wait = "etcdinit-promote-wait.service"
+	promotion := lines(t, "promote/etcdinit-promote.service")
+	if !slices.Contains(values(promotion, "Requires"), wait) || !slices.Contains(values(promotion, "After"), wait) {
+		t.Errorf("the promotion does not wait for %s", wait)
+	}
 	var script string
-	for _, line := range lines(t, "promote/etcdinit-promote.service") {
+	for _, line := range slices.Concat(promotion, lines(t, "promote/"+wait)) {
 		if units, ok := strings.CutPrefix(line, "After="); ok && slices.Contains(strings.Fields(units), "etcd.service") {
 			t.Errorf("%s waits until etcd is ready", line)
 		}
-		if command, ok := strings.CutPrefix(line, "ExecStartPre=+/bin/sh -c "); ok {
+		if command, ok := strings.CutPrefix(line, "ExecStart=/bin/sh -c "); ok {
 			script = strings.Trim(command, "'")
 		}
 	}

@@ -130,8 +130,19 @@ own_unit() {
 	! on 42 systemctl start etcd 2>/dev/null || fail "etcd starts on an empty disk"
 	status_line etcd 42 42 'members remove' etcd-2
 	own_lost_disk_lines
+	on 42 systemctl mask --quiet --now dbus.socket dbus.service
+	! on 42 runuser -u etcd -- systemctl show etcd >/dev/null 2>&1 || fail "the machine still has D-Bus"
 	own_replace 1
-	step "a plain unit: a lost disk is refused, and then replaced and promoted"
+	verified etcdinit-promote.service etcdinit-promote-wait.service
+	step "a plain unit without D-Bus: a lost disk is refused, and then replaced and promoted"
+
+	# systemd repeats a start that has failed, and the promotion must come along.
+	on 43 sh -ec "printf '%s\n' Restart=on-failure RestartSec=2 'ExecStartPre=/bin/rmdir /var/lib/etcd/go' >>/$own_dropin; systemctl daemon-reload"
+	! on 43 systemctl restart etcd 2>/dev/null || fail "the start has not failed"
+	on 43 mkdir /var/lib/etcd/go
+	until_ok 60 "the repeated start" on 43 systemctl is-active etcd
+	until_ok 30 "the promotion after a repeated start" own_promotion_done 43
+	on 43 sed -i '/^Restart=/,$d' "/$own_dropin"
 
 	flags="--data-dir /var/lib/etcd/default --discovery-srv example.org --listen-peer-urls https://0.0.0.0:2380"
 	flags+=" --listen-client-urls http://0.0.0.0:2379 --peer-cert-file /etc/etcd/peer.crt --peer-key-file /etc/etcd/peer.key"
