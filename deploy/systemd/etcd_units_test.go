@@ -33,7 +33,7 @@ func glob(t *testing.T, patterns ...string) []string {
 func etcdUnits(t *testing.T) map[string]string {
 	t.Helper()
 	units := map[string]string{}
-	for _, path := range glob(t, "*/*.service", "*/*.conf", "../hosts/*.conf") {
+	for _, path := range glob(t, "*/*.service", "*/*.conf", "../hosts/*.conf", "provisioning/butane.yaml") {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -101,6 +101,9 @@ func TestUnitsHaveNoStartTimeout(t *testing.T) {
 	for path, unit := range etcdUnits(t) {
 		if path == "config-file/etcd.service" {
 			continue // This is stock etcd. The drop-in beside it has the setting.
+		}
+		if path == "provisioning/butane.yaml" {
+			continue // This is a drop-in for exec/etcd.service, which has the setting.
 		}
 		_, service, _ := strings.Cut(unit, "\n[Service]\n")
 		if !strings.Contains(service, "\nTimeoutStartSec=infinity\n") {

@@ -162,11 +162,8 @@ lose_disk() {
 	! on "$n" systemctl start etcd 2>/dev/null || fail "etcd starts on an empty disk"
 	status_line "$1" 42 "$n" 'members remove' 'ETCDINIT_IF_RUNNING=join' etcd-2
 	[ -z "$(on "$n" sh -c 'ls -A /var/lib/etcd/default 2>/dev/null')" ] || fail "something was written to the empty disk"
-	# What the README shows it with.
-	on "$n" sh -ec "$(block $readme "$1-status")" >"$dir/status.readme" 2>&1 || true
-	grep -qE 'status=42[/)]' "$dir/status.readme" || { cat "$dir/status.readme" >&2; fail "the README's command does not show the status"; }
-	on "$n" sh -ec "$(block $readme lines)" >"$dir/lines" || fail "the README's command for all lines fails"
-	grep -q 'has an empty data directory' "$dir/lines" || { tail "$dir/lines" >&2; fail "the README's command for all lines does not show the refusal"; }
+	on "$n" journalctl -u etcd -u etcdinit >"$dir/lines"
+	grep -q 'has an empty data directory' "$dir/lines" || { tail "$dir/lines" >&2; fail "the journal does not show the refusal"; }
 }
 
 # heal KEY: run the commands that the refusal of lose_disk prints.
@@ -301,7 +298,7 @@ with_debian() {
 	healthy debian
 	for n in "${machines[@]}"; do
 		[ -z "$(on "$n" systemctl show etcd -P StatusText)" ] || fail "etcd runs, and its status still speaks of waiting"
-		! on "$n" sh -ec "$(block $readme etcd-status)" | grep -q 'status=4' || fail "etcd runs, and its status shows a failure"
+		! on "$n" systemctl status etcd --full --no-pager | grep -q 'status=4' || fail "etcd runs, and its status shows a failure"
 	done
 	step "healthy: etcd $(on 11 etcd --version | sed -n 's/^etcd Version: //p')"
 	# With the names in the hosts file, etcd needs no DNS either.

@@ -1,0 +1,29 @@
+# A member for Ignition. Translate it with: butane --files-dir deploy/systemd deploy/systemd/provisioning/butane.yaml
+# downloads.example.org stands for a server of yours with the two programs. Fill in their checksums.
+variant: fcos
+version: 1.5.0
+passwd:
+  users:
+  - {name: etcd, system: true, home_dir: /var/lib/etcd, no_create_home: true, shell: /sbin/nologin}
+storage:
+  files:
+  - {path: /etc/etcd/etcd.yaml, mode: 0644, contents: {local: config-file/etcd.yaml}}
+  - path: /usr/local/bin/etcdinit
+    mode: 0755
+    contents: {source: "https://downloads.example.org/etcdinit", verification: {hash: "sha256-…"}}
+  - path: /usr/local/bin/etcd
+    mode: 0755
+    contents: {source: "https://downloads.example.org/etcd", verification: {hash: "sha256-…"}}
+systemd:
+  units:
+  - name: etcd.service
+    enabled: true
+    contents_local: exec/etcd.service
+    dropins:
+    - name: paths.conf
+      contents: |
+        [Unit]
+        RequiresMountsFor=/var/lib/etcd/default
+        [Service]
+        ExecStart=
+        ExecStart=/usr/local/bin/etcdinit exec -- /usr/local/bin/etcd --config-file /etc/etcd/etcd.yaml
