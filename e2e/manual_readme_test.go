@@ -46,7 +46,8 @@ func TestReadmePrefix(t *testing.T) {
 		m.wantGreeting(h)
 	}
 	m.sh(m.hosts[0], "etcdinit snapshot status /var/backups/etcd/snapshots/")
-	readme.WantAllRun("backups", "settings", "forecast", "log", "start", "detach") // These need systemd, so e2e/hosts runs them.
+	// These need systemd, so e2e/hosts runs them.
+	readme.WantAllRun("backups", "root-backups", "settings", "prefix", "forecast", "log", "start", "detach")
 }
 
 // TestInstall installs etcdinit in each way that README.md gives for hosts, and runs the quick start

@@ -40,7 +40,6 @@ ran=$dir/ran
 # shellcheck source=e2e/hosts/procedures.sh
 . e2e/hosts/procedures.sh
 
-common=docs/hosts/README.md # the steps that the kinds share
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
 bucket='' endpoint='' # its location in S3, and the server
@@ -54,8 +53,8 @@ sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail 
 # saw TEXT: the last commands have printed it.
 saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 
-# commands BLOCK: the commands of the current kind's page, or else the shared ones.
-commands() { if grep -qF "<!-- run: $1 -->" "$page"; then block "$page" "$1"; else block $common "$1"; fi; }
+# commands BLOCK: the commands of the current kind's page.
+commands() { block "$page" "$1"; }
 
 # shows N BLOCK TEXT: the page's commands print this text on a machine, and not inside a line of JSON.
 shows() {
@@ -127,13 +126,15 @@ stop_machines() {
 
 # before_the_prefix: the package alone gives the daily commands and both timers. FILE has etcd's settings.
 before_the_prefix() {
-	local n first=${machines[0]}
+	local n backups first=${machines[0]}
+	backups=$(commands backups)
+	[ "$kind" != kubespray ] || backups=$(commands root-backups)
 	put before
 	sh_every "$(block docs/install-systemd.md deb)"
 	healthy
 	saw "$1"
 	for n in "${machines[@]}"; do
-		sh_on "$n" "$(commands backups)"
+		sh_on "$n" "$backups"
 		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
 	done
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"
@@ -141,7 +142,7 @@ before_the_prefix() {
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 2 ] || fail "the manual save is not beside the service's"
 	sh_on "$first" 'echo ETCDINIT_MIN_FREE=0 >>/etc/etcd/etcdinit.env; systemctl start etcdinit-defrag; journalctl -u etcdinit-defrag'
 	saw defragmented
-	step "$page: members, a save, a defragmentation and both services work before the prefix"
+	step "$kind: members, a save, a defragmentation and both services work before the prefix"
 }
 
 # save KEY: the service saves a snapshot with this key.
@@ -193,9 +194,10 @@ done
 lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
 
 for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm procedures}; do
-	page=docs/hosts/$kind.md
+	page=docs/hosts/README.md
+	[ "$kind" != kubeadm ] || page=docs/hosts/kubeadm.md
 	: >"$ran"
 	"with_$kind"
 	stop_machines
-	[ "$kind" = procedures ] || complete "$page"
+	[ "$kind" != kubeadm ] || complete "$page" # TestReadmeCommandsAreRun covers the other page.
 done

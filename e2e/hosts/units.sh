@@ -70,7 +70,7 @@ outdated_list() {
 	healthy
 	forecast "$n"
 	! shows "$n" forecast "$fix" >/dev/null || fail "the page shows the warning of an earlier start"
-	step "$page: an outdated list is reported"
+	step "$kind: an outdated list is reported"
 }
 
 # go_back: backup.md's test of the restore, from S3 with encryption. It first lacks the key, and is undone.
@@ -95,7 +95,7 @@ go_back() {
 	healthy
 	has only-in-s3
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
-	step "$page: restored from an encrypted snapshot in S3, after a failed attempt was undone"
+	step "$kind: restored from an encrypted snapshot in S3, after a failed attempt was undone"
 }
 
 with_kubespray() {
@@ -145,10 +145,10 @@ start_over() {
 	healthy
 	put fresh
 	[ "$(ctl "${machines[0]}" get --prefix --keys-only '')" = fresh ] || fail "the new cluster has the old one's keys"
-	step "$page: a new cluster on the same machines is empty"
+	step "$kind: a new cluster on the same machines is empty"
 }
 
-# adopt FILE [REPLACE-AFTER]: the shared steps and the kind's page, on hosts whose settings are in this file.
+# adopt FILE [REPLACE-AFTER]: the page's steps, on hosts whose settings are in this file.
 adopt() {
 	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
 	start=$(commands start)
@@ -157,13 +157,13 @@ adopt() {
 	for n in "${machines[@]}"; do
 		id=$(member_id "$n")
 		sh_on "$n" "$(commands settings)"
-		sh_on "$n" "$(commands prefix)"
+		sh_on "$n" "KIND=$kind; $(commands prefix)"
 		healthy
 		forecast "$n"
 		[ "$(member_id "$n")" = "$id" ] || fail "the prefix has changed the member of machine $n"
 	done
 	has before
-	step "$page: adopted, one member at a time"
+	step "$kind: adopted, one member at a time"
 
 	n=${machines[0]}
 	id=$(member_id "$n")
@@ -177,7 +177,7 @@ adopt() {
 	has before
 	[ "$(on "$n" systemctl show etcd -P NRestarts)" = 0 ] || fail "systemd has ended the wait for the replacement"
 	[ "$(member_id "$n")" != "$id" ] || fail "the member is back under its old ID"
-	step "$page: a lost disk is replaced"
+	step "$kind: a lost disk is replaced"
 
 	save saved
 	id=$(cluster_id "$n")
@@ -187,5 +187,5 @@ adopt() {
 	has saved
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
 	save restored
-	step "$page: all disks are lost, and the cluster is back with its data"
+	step "$kind: all disks are lost, and the cluster is back with its data"
 }
