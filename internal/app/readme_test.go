@@ -2,6 +2,7 @@ package app
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -84,12 +85,56 @@ func readmeTable(t *testing.T) string {
 				variable = "`" + vars[0] + "`"
 			}
 			usage := strings.NewReplacer("`", "", "|", "\\|").Replace(doc.GetUsage())
-			if d := doc.GetDefaultText(); d != "" && d != "false" && d != "0" && d != `""` {
-				usage += " (default " + strings.Trim(d, `"`) + ")"
+			if values, commands := flagDefaults(program, name); len(values) > 1 {
+				usage += " (the default depends on the command: " + describeDefaults(values, commands) + ")"
+			} else if d := defaultText(doc); d != "" {
+				usage += " (default " + d + ")"
 			}
 			fmt.Fprintf(&ours, "| `--%s` | %s | %s |\n", name, variable, usage)
 		}
 	}
 	return "\netcd's own, each also as its `ETCD_*` variable: " + strings.TrimSpace(etcd.String()) +
 		".\n\n| flag | variable | meaning |\n|---|---|---|\n" + ours.String() + "\n"
+}
+
+// defaultText returns the default of a flag, or "" if that is the zero value.
+func defaultText(f cli.DocGenerationFlag) string {
+	text := strings.Trim(f.GetDefaultText(), `"`)
+	if text == "false" || text == "0" {
+		return ""
+	}
+	return text
+}
+
+// flagDefaults returns the distinct defaults of a flag, and for each the commands that have it.
+func flagDefaults(program *cli.App, name string) (values []string, commands map[string][]string) {
+	commands = map[string][]string{}
+	add := func(command string, flags []cli.Flag) {
+		for _, f := range flags {
+			doc, ok := f.(cli.DocGenerationFlag)
+			if !ok || f.Names()[0] != name {
+				continue
+			}
+			value := defaultText(doc)
+			if commands[value] == nil {
+				values = append(values, value)
+			}
+			commands[value] = append(commands[value], "`"+command+"`")
+		}
+	}
+	for _, c := range program.Commands {
+		add(c.Name, c.VisibleFlags())
+		for _, sub := range c.Subcommands {
+			add(c.Name+" "+sub.Name, sub.VisibleFlags())
+		}
+	}
+	return values, commands
+}
+
+func describeDefaults(values []string, commands map[string][]string) string {
+	var parts []string
+	for _, value := range values {
+		parts = append(parts, cmp.Or(value, "none")+" for "+strings.Join(commands[value], ", "))
+	}
+	return strings.Join(parts, "; ")
 }
