@@ -177,10 +177,10 @@ func TestDirect(t *testing.T) {
 	}
 }
 
-// A new dependency needs a line that says what it replaces.
+// A new dependency needs a line that says why it is used.
 func TestEveryDependencyIsListed(t *testing.T) {
 	const page = "docs/design/dependencies.md"
-	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (.+) \\| (.+) \\|$").FindAllStringSubmatch(read(t, page), -1)
+	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (.+) \\|$").FindAllStringSubmatch(read(t, page), -1)
 	named := map[string]bool{}
 	for _, row := range rows {
 		named[row[1]] = true
