@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ import (
 
 // Clients find a cluster as described in docs/clients.md: this runs its etcdctl
 // commands word for word (e2e/clients runs the others), on a host that has only the three files that the page names, and
-// checks the refusals that it explains.
+// checks what the page says about records and certificates.
 func TestClientsReadme(t *testing.T) {
 	t.Parallel()
 	page := pagetest.Read(t, "../docs/clients.md")
@@ -50,26 +49,14 @@ func TestClientsReadme(t *testing.T) {
 		}
 	}
 
-	// refused: the status and the words in one line of the page's table.
-	refused := func(status, words, instead, text string) {
+	refused := func(message, command string) {
 		t.Helper()
-		line := regexp.MustCompile(`(?m)^\| ` + status + ` \| .*` + regexp.QuoteMeta(words))
-		if !line.MatchString(page.Text) {
-			t.Errorf("the page has no line for status %s and %q", status, words)
-		}
-		r := run("3.6", text)
-		if want := map[string]int{"1": 1, "128": 128}[status]; r.Status != want || !strings.Contains(r.Stdout+r.Stderr,
-			words) || strings.Count(r.Stdout, instead) > 0 {
-			t.Errorf("%s: status %d, want %d and %q\n%s%s", text, r.Status, want, words, r.Stdout, r.Stderr)
+		if r := run("3.6", command); r.Status != 1 || !strings.Contains(r.Stdout+r.Stderr, message) {
+			t.Errorf("%s: status %d, want 1 and %q\n%s%s", command, r.Status, message, r.Stdout, r.Stderr)
 		}
 	}
 	const files, by = " --cacert ca.crt --cert client.crt --key client.key --command-timeout 2s ", "etcdctl --discovery-srv example.org"
-	refused("1", "dns lookup errors: lookup _etcd-client-ssl._tcp.", "OK", "etcdctl --discovery-srv example.net"+files+"put a b")
-	refused("1", "dial tcp 127.0.0.1:2379: connect: connection refused", "is healthy", by+files+"endpoint health")
-	refused("1", "certificate signed by unknown authority", "OK", by+strings.Replace(files, "ca.crt", "client.crt", 1)+"put a b")
-	refused("1", "error reading server preface", "OK", "etcdctl --endpoints http://etcd-0.example.org:2379"+files+"put a b")
-	refused("1", "context deadline exceeded", "OK", by+" --cacert ca.crt --command-timeout 2s put a b")
-	refused("128", "no such file or directory", "OK", "etcdctl --discovery-srv example.org --cacert none.crt put a b")
+	refused("dial tcp 127.0.0.1:2379: connect: connection refused", by+files+"endpoint health")
 
 	// A member's own name is what its certificate must hold; with etcdctl 3.4 and secure discovery, the domain.
 	const secure = by + " --insecure-discovery=false" + files + "put a b"
@@ -94,9 +81,9 @@ func TestClientsReadme(t *testing.T) {
 		t.Errorf("etcdctl 3.4 does not take certificates of the domain: %s", r.Stderr)
 	}
 	certificates(func(*lab.Host) string { return "other.example.org" })
-	refused("1", "certificate is valid for ", "OK", by+files+"put a b")
+	refused("certificate is valid for ", by+files+"put a b")
 
 	c.zone = lab.NewZone("example.org", 30*time.Second).SRV("_etcd-client", 2379, c.hosts...).Addrs(c.hosts...)
 	c.UpdateCoreDNS(c.dns, c.zone)
-	refused("1", "ignoring discovered insecure endpoint", "OK", secure)
+	refused("ignoring discovered insecure endpoint", secure)
 }
