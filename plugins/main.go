@@ -16,7 +16,8 @@ import (
 // Main is the complete main function of a plugin: it reads the request, asks discover for the
 // peers, prints the response and exits. It never returns.
 //
-// discover returns all peers or an error, never a part of them. Retryf and Configf make errors
+// discover returns the peers that it has found, also if they are fewer than Request.Size, because
+// etcdinit counts them itself. If the lookup fails, it returns an error. Retryf and Configf make errors
 // that etcdinit understands; any other error has the code internal. The context ends shortly
 // before the plugin is killed.
 func Main(discover func(context.Context, Request) ([]Peer, error)) {

@@ -17,7 +17,7 @@ const (
 
 // The codes of an Error.
 const (
-	CodeRetry    = "retry"    // not complete or not reachable yet
+	CodeRetry    = "retry"    // the source is unreachable or not ready yet
 	CodeConfig   = "config"   // the parameters are wrong
 	CodeInternal = "internal" // the plugin cannot continue
 )

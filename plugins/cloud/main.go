@@ -73,14 +73,6 @@ func (p plugin) discover(ctx context.Context, req plugins.Request) ([]plugins.Pe
 	if err != nil {
 		return nil, err
 	}
-	if len(found) < req.Size {
-		slices.Sort(addrs)
-		seen := strings.Join(slices.Compact(addrs), " ")
-		if shape.network.IsValid() {
-			seen += " (only " + shape.network.String() + " counts)"
-		}
-		return nil, plugins.Retryf(5*time.Second, "provider %s found %d of %d instances: %s", args["provider"], len(found), req.Size, seen)
-	}
 	peers := make([]plugins.Peer, 0, len(found))
 	for _, instance := range found {
 		peer, err := shape.peer(instance)

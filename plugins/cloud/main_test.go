@@ -77,9 +77,10 @@ func TestDiscover(t *testing.T) {
 			want: "/2001:db8::10:2380[2001:db8::10][http://[2001:db8::10]:2380]",
 		},
 		{
-			name: "too few", params: "provider=test tag_value=eu", size: 4, code: plugins.CodeRetry,
-			err: "provider test found 3 of 4 instances: 192.0.2.10 192.0.2.11 192.0.2.12",
+			name: "too few", params: "provider=test tag_value=eu", size: 4,
+			want: "/192.0.2.10:0[192.0.2.10][] /192.0.2.11:0[192.0.2.11][] /192.0.2.12:0[192.0.2.12][]",
 		},
+		{name: "none in the network", params: "provider=test tag_value=eu peer-network=198.51.100.0/24", size: 3},
 		{name: "the cloud says no", params: "provider=test tag_value=x", size: 3, code: plugins.CodeRetry, err: "provider test: no credentials"},
 		{
 			name: "the provider panics", params: "provider=test tag_value=panic", size: 3, code: plugins.CodeRetry,

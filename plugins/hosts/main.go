@@ -66,9 +66,6 @@ func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 			peers = add(peers, fields[1+at], fields[0])
 		}
 	}
-	if len(peers) < req.Size {
-		return nil, plugins.Retryf(5*time.Second, "%s has %d of %d names that match %s", file, len(peers), req.Size, match)
-	}
 	return peers, nil
 }
 

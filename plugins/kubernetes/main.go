@@ -51,14 +51,14 @@ func main() {
 func discover(ctx context.Context, req plugins.Request) ([]plugins.Peer, error) {
 	q := query{
 		service: req.Parameters["service"], namespace: req.Parameters["namespace"], port: req.Parameters["port"],
-		names: cmp.Or(req.Parameters["names"], byHostname), domain: cmp.Or(req.Parameters["cluster-domain"], "cluster.local"), size: req.Size,
+		names: cmp.Or(req.Parameters["names"], byHostname), domain: cmp.Or(req.Parameters["cluster-domain"], "cluster.local"),
 	}
 	switch {
 	case q.service == "":
 		return nil, plugins.Configf("the parameter service is missing: exec:kubernetes?service=NAME")
 	case q.names != byHostname && q.names != byNode:
 		return nil, plugins.Configf("names=%s is neither %s nor %s", q.names, byHostname, byNode)
-	case q.size == 0:
+	case req.Size == 0:
 		return nil, plugins.Configf("--size is missing: EndpointSlices do not say how many members the cluster should have")
 	}
 	dir := cmp.Or(req.Parameters["credentials"], mounted)
@@ -139,13 +139,12 @@ const (
 	byNode     = "node"
 )
 
-// again is when to ask again: pods start one by one.
-const again = time.Second
+// duplicateRetry is the wait before the next request while two pods have the same name.
+const duplicateRetry = time.Second
 
 // query is what the source asks for.
 type query struct {
 	service, namespace, port, names, domain string
-	size                                    int
 }
 
 // peers makes one peer from the endpoints of each pod. A slice has addresses of one family, so
@@ -155,7 +154,6 @@ type query struct {
 // have taken the other's place.
 func (q query) peers(all []discoveryv1.EndpointSlice) ([]plugins.Peer, error) {
 	var peers []plugins.Peer
-	var leaving []string
 	pods := map[string]*corev1.ObjectReference{} // name of the peer: its pod
 	for _, slice := range all {
 		if slice.AddressType != discoveryv1.AddressTypeIPv4 && slice.AddressType != discoveryv1.AddressTypeIPv6 {
@@ -170,7 +168,6 @@ func (q query) peers(all []discoveryv1.EndpointSlice) ([]plugins.Peer, error) {
 		}
 		for _, e := range slice.Endpoints {
 			if e.Conditions.Terminating != nil && *e.Conditions.Terminating {
-				leaving = append(leaving, called(e))
 				continue
 			}
 			p, err := q.peer(e)
@@ -178,7 +175,7 @@ func (q query) peers(all []discoveryv1.EndpointSlice) ([]plugins.Peer, error) {
 				return nil, err
 			}
 			if before := pods[p.Name]; before != nil && e.TargetRef != nil && before.UID != e.TargetRef.UID {
-				return nil, plugins.Retryf(again, "pods %s and %s of service %s both have the name %s",
+				return nil, plugins.Retryf(duplicateRetry, "pods %s and %s of service %s both have the name %s",
 					before.Name, e.TargetRef.Name, q.service, p.Name)
 			}
 			pods[p.Name] = e.TargetRef
@@ -189,41 +186,7 @@ func (q query) peers(all []discoveryv1.EndpointSlice) ([]plugins.Peer, error) {
 		}
 	}
 	slices.SortFunc(peers, func(a, b plugins.Peer) int { return strings.Compare(a.Host, b.Host) })
-	if len(peers) < q.size {
-		return nil, plugins.Retryf(again, "service %s in namespace %s has %d of %d endpoints: %s%s",
-			q.service, q.namespace, len(peers), q.size, names(peers), terminating(leaving))
-	}
 	return peers, nil
-}
-
-// called is the name of a pod that may lack what a peer needs.
-func called(e discoveryv1.Endpoint) string {
-	switch {
-	case e.Hostname != nil && *e.Hostname != "":
-		return *e.Hostname
-	case e.TargetRef != nil:
-		return e.TargetRef.Name
-	}
-	return strings.Join(e.Addresses, ",")
-}
-
-func terminating(names []string) string {
-	if len(names) == 0 {
-		return ""
-	}
-	slices.Sort(names)
-	return "; terminating: " + strings.Join(slices.Compact(names), " ")
-}
-
-func names(peers []plugins.Peer) string {
-	if len(peers) == 0 {
-		return "none"
-	}
-	var list []string
-	for _, p := range peers {
-		list = append(list, p.Name)
-	}
-	return strings.Join(list, " ")
 }
 
 // peer is the endpoint without its port.

@@ -88,100 +88,96 @@ func TestPeers(t *testing.T) {
 		err    string
 	}{
 		{
-			name: "not ready pods of a StatefulSet", q: query{size: 3},
+			name:   "not ready pods of a StatefulSet",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "client=2379 peer=2380", three...)},
 			want: "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] " +
 				"etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
 		},
 		{
-			name: "both families, in slices of one pod each", q: query{size: 1},
+			name:   "both families, in slices of one pod each",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", three[0]), slice(v6, "peer=2380", "etcd-0 2001:db8::10")},
 			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10 2001:db8::10]",
 		},
 		{
-			name: "one is missing", q: query{size: 3},
+			name:   "one is missing",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", three[:2]...)},
-			code:   plugins.CodeRetry, err: "service etcd in namespace db has 2 of 3 endpoints: etcd-0 etcd-1",
+			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11]",
 		},
 		{
-			name: "one is terminating", q: query{size: 3},
+			name:   "one is terminating",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.99 +terminating", three[1], three[2])},
-			code:   plugins.CodeRetry, err: "2 of 3 endpoints: etcd-1 etcd-2; terminating: etcd-0",
+			want:   "etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
 		},
 		{
-			name: "the successor of one that is terminating", q: query{size: 3},
+			name:   "the successor of one that is terminating",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.99 +terminating"), slice(v4, "peer=2380", three...)},
 			want: "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10] etcd-1/etcd-1.etcd.db.svc.cluster.local:2380[192.0.2.11] " +
 				"etcd-2/etcd-2.etcd.db.svc.cluster.local:2380[192.0.2.12]",
 		},
 		{
-			name: "one that is terminating lacks its hostname", q: query{size: 1},
+			name:   "one that is terminating lacks its hostname",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-x 192.0.2.99 -hostname +terminating", three[0])},
 			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10]",
 		},
 		{
-			name: "two pods with one hostname", q: query{size: 2},
+			name:   "two pods with one hostname",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd 192.0.2.10 uid=1", "etcd 192.0.2.11 uid=2")},
 			code:   plugins.CodeRetry, err: "pods etcd-1 and etcd-2 of service etcd both have the name etcd",
 		},
 		{
-			name: "one pod with both families", q: query{size: 1},
+			name:   "one pod with both families",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd 192.0.2.10 uid=1"), slice(v6, "peer=2380", "etcd 2001:db8::10 uid=1")},
 			want:   "etcd/etcd.etcd.db.svc.cluster.local:2380[192.0.2.10 2001:db8::10]",
 		},
-		{name: "no slices", q: query{size: 3}, code: plugins.CodeRetry, err: "0 of 3 endpoints: none"},
+		{name: "no slices"},
+		{name: "a slice for no pods has no ports", q: query{port: "peer"}, slices: []discoveryv1.EndpointSlice{slice(v4, "")}},
 		{
-			name: "a slice for no pods has no ports", q: query{size: 3, port: "peer"}, slices: []discoveryv1.EndpointSlice{slice(v4, "")},
-			code: plugins.CodeRetry, err: "0 of 3 endpoints: none",
-		},
-		{
-			name: "no hostname", q: query{size: 1},
+			name:   "no hostname",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.10 -hostname")},
 			code:   plugins.CodeConfig, err: "has no hostname: set hostname and subdomain, or use a StatefulSet whose serviceName is etcd",
 		},
 		{
-			name: "by node", q: query{size: 1, names: byNode},
+			name: "by node", q: query{names: byNode},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.10 -hostname")},
 			want:   "node-etcd-0/192.0.2.10:2380[192.0.2.10]",
 		},
 		{
-			name: "by node that is not told", q: query{size: 1, names: byNode},
+			name: "by node that is not told", q: query{names: byNode},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=2380", "etcd-0 192.0.2.10 -node")},
 			code:   plugins.CodeConfig, err: "has no node",
 		},
 		{
-			name: "port by name", q: query{size: 1, port: "raft"},
+			name: "port by name", q: query{port: "raft"},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=1 raft=2381", three[0])},
 			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2381[192.0.2.10]",
 		},
 		{
-			name: "no such port", q: query{size: 1, port: "raft"},
+			name: "no such port", q: query{port: "raft"},
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=1", three[0])},
 			code:   plugins.CodeConfig, err: "service etcd has no port named raft, it has peer=1",
 		},
 		{
-			name: "the label of SRV", q: query{size: 1},
+			name:   "the label of SRV",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "etcd-client-ssl=2379 etcd-server-ssl=2380", three[0])},
 			want:   "etcd-0/etcd-0.etcd.db.svc.cluster.local:2380[192.0.2.10]",
 		},
 		{
-			name: "which port", q: query{size: 1},
+			name:   "which port",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "a=1 b=2", three[0])},
 			code:   plugins.CodeConfig, err: "has several ports, a=1 b=2: add port=NAME",
 		},
 		{
-			name: "no port", q: query{size: 1}, slices: []discoveryv1.EndpointSlice{slice(v4, "", three[0])},
+			name: "no port", slices: []discoveryv1.EndpointSlice{slice(v4, "", three[0])},
 			want: "etcd-0/etcd-0.etcd.db.svc.cluster.local:0[192.0.2.10]",
 		},
 		{
-			name: "ports that differ", q: query{size: 1},
+			name:   "ports that differ",
 			slices: []discoveryv1.EndpointSlice{slice(v4, "peer=1", three[0]), slice(v6, "peer=2", "etcd-0 2001:db8::10")},
 			code:   plugins.CodeConfig, err: "has the peer port 1 in one EndpointSlice and 2 in another",
 		},
 		{
-			name: "names are no addresses", q: query{size: 1},
+			name:   "names are no addresses",
 			slices: []discoveryv1.EndpointSlice{slice(discoveryv1.AddressTypeFQDN, "peer=1", "x x.example.org")},
-			code:   plugins.CodeRetry, err: "0 of 1",
 		},
 	}
 	for _, tt := range tests {
@@ -296,7 +292,7 @@ func TestDiscover(t *testing.T) {
 			name: "unavailable", size: 3, answer: 503, code: plugins.CodeRetry,
 			want: "list endpointslices of service etcd in namespace db at https://",
 		},
-		{name: "too few", size: 4, code: plugins.CodeRetry, want: "has 3 of 4 endpoints"},
+		{name: "too few", size: 4},
 		{name: "complete", size: 3},
 	}
 	for _, tt := range tests {

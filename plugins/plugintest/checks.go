@@ -169,8 +169,7 @@ func (s *suite) discover(ctx context.Context) (string, error) {
 	}
 	s.peers = resp.Peers
 	if s.Size > 0 && len(resp.Peers) != s.Size {
-		return "", fmt.Errorf("discover gave %d peers (%s), %d were expected: a part must be an error",
-			len(resp.Peers), hosts(resp.Peers), s.Size)
+		return "", fmt.Errorf("discover gave %d peers (%s), %d were expected", len(resp.Peers), hosts(resp.Peers), s.Size)
 	}
 	return fmt.Sprintf("%d peers: %s", len(resp.Peers), plugins.OneLine(hosts(resp.Peers), 200)), nil
 }
@@ -239,7 +238,7 @@ func (s *suite) invents(ctx context.Context) (string, error) {
 		return "", err
 	case resp.Error != nil && resp.Error.Code != plugins.CodeRetry:
 		return "", fmt.Errorf("with a size of %d, discover was answered with the error code %q; "+
-			"of a set that is not complete it must be retry: %s", req.Size, resp.Error.Code, resp.Error.Message)
+			"it must give the peers that it has found, or the code retry: %s", req.Size, resp.Error.Code, resp.Error.Message)
 	case len(resp.Peers) >= req.Size:
 		return "", fmt.Errorf("of %d members discover gave %d when it was asked for a size of %d: %s",
 			len(s.peers), len(resp.Peers), req.Size, hosts(resp.Peers))

@@ -80,7 +80,7 @@ func TestEachBrokenPluginRuleIsNamed(t *testing.T) {
 		},
 		{
 			name: "part-of-the-set", check: "discover",
-			reason: "discover gave 2 peers (192.0.2.10 192.0.2.11), 3 were expected: a part must be an error", opts: plugintest.Options{Size: 3},
+			reason: "discover gave 2 peers (192.0.2.10 192.0.2.11), 3 were expected", opts: plugintest.Options{Size: 3},
 		},
 		{name: "unknown-code", check: "discover", reason: `the error code "busy", there are retry, config and internal`},
 		{name: "host-with-port", check: "discover", reason: "the host is neither a host name nor an address without brackets"},
