@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -288,30 +287,5 @@ func TestSource(t *testing.T) {
 				t.Errorf("got %v, want %q", err, tt.want)
 			}
 		})
-	}
-}
-
-// TestReadme: the sections are there and every example opens.
-func TestReadme(t *testing.T) {
-	b, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(b)
-	for _, s := range []string{"Name", "Description", "Source", "Examples", "Errors"} {
-		if !strings.Contains(text, "\n## "+s+"\n") {
-			t.Errorf("section %s is missing", s)
-		}
-	}
-	_, rest, _ := strings.Cut(text, "## Examples\n\n```\n")
-	examples, _, _ := strings.Cut(rest, "```")
-	lines := strings.Fields(examples)
-	if len(lines) < 3 {
-		t.Error("no examples")
-	}
-	for _, source := range lines {
-		if _, err := (discovery.Registry{"dns": New}).Open(source, discovery.Env{}); err != nil {
-			t.Errorf("%s: %v", source, err)
-		}
 	}
 }

@@ -9,5 +9,5 @@
 //	provider, err := discovery.Registry{"dns": dns.New}.Open("dns://etcd.example.org:2380", env)
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Env: env})
 //
-// README.md has the options and the errors.
+// docs/dns.md has the options and the errors.
 package dns

@@ -7,5 +7,5 @@
 //	provider, err := discovery.Registry{"file": file.New}.Open("file://"+f.Name(), discovery.Env{})
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Size: 2})
 //
-// README.md has the format and the errors.
+// docs/dns.md has the format and the errors.
 package file

@@ -9,5 +9,5 @@
 //	provider, err := discovery.Registry{"http": source.New, "https": source.New}.Open(inventory.URL+"/etcd/peers.json", env)
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Env: env})
 //
-// README.md has the options and the errors.
+// docs/dns.md has the options and the errors.
 package http

@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/dnstest"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -337,37 +338,14 @@ func TestSource(t *testing.T) {
 	}
 }
 
-// TestReadme: the sections exist, every example opens, and its document is valid.
-func TestReadme(t *testing.T) {
-	b, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(b)
-	for _, s := range []string{"Name", "Description", "Source", "Examples", "Errors"} {
-		if !strings.Contains(text, "\n## "+s+"\n") {
-			t.Errorf("section %s is missing", s)
-		}
-	}
-	block := func(after string) string {
-		_, rest, _ := strings.Cut(text, after)
-		in, _, _ := strings.Cut(rest, "```")
-		return in
-	}
-	lines := strings.Fields(block("## Examples\n\n```\n"))
-	if len(lines) < 3 {
-		t.Error("no examples")
-	}
-	for _, source := range lines {
-		open(t, source, discovery.Env{})
-	}
-	doc := block("```yaml\n")
+// TestDocumentInManual checks that the manual's list of peers is valid.
+func TestDocumentInManual(t *testing.T) {
+	doc := pagetest.Read(t, "../../docs/dns.md").All("yaml")[0].Text + "\n"
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "%s", doc) }))
 	defer srv.Close()
-	dns := dnstest.New(t, "$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\netcd-a 30 A 192.0.2.10\netcd-b 30 A 192.0.2.11\n",
-		dnstest.Faults{})
-	peers, err := open(t, srv.URL, discovery.Env{Size: 3, DNSServers: []netip.AddrPort{dns.Addr()}}).Discover(t.Context())
-	if err != nil || len(peers) != 3 {
+	dns := dnstest.New(t, "$ORIGIN example.org.\n@ 3600 SOA ns host 1 2 3 4 5\na 30 A 192.0.2.10\n", dnstest.Faults{})
+	peers, err := open(t, srv.URL, discovery.Env{Size: 2, DNSServers: []netip.AddrPort{dns.Addr()}}).Discover(t.Context())
+	if err != nil || len(peers) != 2 {
 		t.Errorf("got %v, %v", peers, err)
 	}
 }

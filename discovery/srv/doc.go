@@ -9,5 +9,5 @@
 //	provider, err := discovery.Registry{"srv": srv.New}.Open("srv://example.org", env)
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{Env: env})
 //
-// README.md has the options and the errors.
+// README.md has the options, and docs/dns.md the errors.
 package srv

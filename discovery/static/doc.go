@@ -8,5 +8,5 @@
 //	provider, err := registry.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380", discovery.Env{})
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{})
 //
-// README.md has the options and the errors.
+// docs/dns.md has the options and the errors.
 package static
