@@ -31,6 +31,7 @@ jobs:
     - uses: actions/checkout@v7
       with: {fetch-depth: 0}
     - uses: actions/setup-go@v7
+      id: go
       with: {go-version: 1.26.x, check-latest: true}
     - uses: mamba-org/setup-micromamba@v2 # SeaweedFS comes from conda-forge
       if: contains(fromJSON('["backup", "hosts", "kubernetes", "systemd"]'), matrix.stage)
@@ -38,7 +39,7 @@ jobs:
     - uses: actions/cache@v5
       with:
         path: .cache/tools
-        key: tools-${{ runner.arch }}-${{ matrix.stage }}-${{ hashFiles('tools/**') }}
+        key: tools-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-${{ matrix.stage }}-${{ hashFiles('tools/**') }}
     - run: sudo -E env "PATH=$PATH" bash .ci/run prepare "$STAGE"
       env: {STAGE: "${{ matrix.stage }}"}
   # What the stage kubernetes does in this repository's own lab, in short, on a kind cluster.
