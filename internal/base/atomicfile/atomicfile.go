@@ -54,7 +54,7 @@ func Replace(path string, data []byte, mode os.FileMode, owner *Owner) error {
 		err = f.Chmod(mode)
 	}
 	if err == nil && owner != nil {
-		err = f.Chown(owner.UID, owner.GID)
+		err = giveTo(f, *owner)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -66,6 +66,16 @@ func Replace(path string, data []byte, mode os.FileMode, owner *Owner) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return nil
+}
+
+// giveTo changes a file's owner only if that differs, because a unit's SystemCallFilter= may kill a
+// process that calls chown.
+func giveTo(f *os.File, owner Owner) error {
+	uid, gid, known := fsaccess.OwnerOf(f.Name())
+	if known && uid == owner.UID && gid == owner.GID {
+		return nil
+	}
+	return f.Chown(owner.UID, owner.GID)
 }
 
 // writeInPlace writes to a file without replacing it. With the flag os.O_CREATE it may be new; then
