@@ -56,10 +56,9 @@ func ownListenerRefuses(e *evidence) bool {
 // ownPodCutOff reports that this pod cannot even reach itself, so a missing answer shows nothing about a peer.
 func ownPodCutOff(e *evidence) bool { return ownPodUnpublished(e) || ownListenerRefuses(e) }
 
-// meshIntercepts reports the symptoms of connections that are redirected to a sidecar.
+// meshIntercepts reports that connections are cut, as when they are redirected to a sidecar.
 func meshIntercepts(e *evidence) bool {
-	cut := slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.Last.Cause == barrier.CauseConnectionCut })
-	return (e.Pod && cut) || ownListenerRefuses(e)
+	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.Last.Cause == barrier.CauseConnectionCut })
 }
 
 // hasContact reports that a peer has answered this node, or has connected to it.

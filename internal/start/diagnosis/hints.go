@@ -40,7 +40,9 @@ func hintTable() []hintRow {
 		{awaitedPeers, always, never, findingHints(mistake)},
 		{awaitedPeers, ownPodUnpublished, never, fixed(
 			"set publishNotReadyAddresses: true in the headless Service, because a pod that is not ready has no DNS name without it")},
-		{awaitedPeers, meshIntercepts, never, fixed(
+		{awaitedPeers, ownListenerRefuses, never, fixed(
+			"check that listen-peer-urls covers the address in this pod's record; with a service mesh, exclude the peer port from the mesh")},
+		{awaitedPeers, meshIntercepts, ownListenerRefuses, fixed(
 			"a service mesh's sidecar does not run during init containers: exclude the peer port from the mesh, or run init as a sidecar")},
 		{awaitedPeers, onlyLaterPodsMissing, podExists, fixed(
 			"set podManagementPolicy: Parallel in the StatefulSet, because OrderedReady starts later pods only when this one is ready")},

@@ -115,6 +115,7 @@ func TestHintTable(t *testing.T) {
 		{"no pod is published", pod, "e-10", awaits(noName, noName, noName), []string{publish}},
 		{"the first pod is not published", pod, "e-9", awaits(noName, noName, noName), []string{publish, parallel}},
 		{"a mesh refuses all connections", pod, "e-9", awaits(refused, refused, refused), []string{mesh, ownName}},
+		{"the listener has another address", pod, "e-9", awaits(refused, refused, refused), []string{"check that listen-peer-urls", ownName}},
 		{"a peer answers, so there is no mesh", pod, "e-9", awaits(refused, up, refused), []string{describe, ownName}},
 		{"a mesh cuts connections", pod, "e-11", awaits(cut, cut, own), []string{mesh, "hosts are up"}},
 		{"hosts have no mesh", host, "e-11", awaits(cut, cut, own), []string{"hosts are up", without}},
