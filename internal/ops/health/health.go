@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -62,6 +63,8 @@ type survey struct {
 	// leaderless has the endpoints whose metrics report no leader, if no member has reported its status
 	// and no endpoint has a leader.
 	leaderless []string
+	// quorumListens means that the peer ports of a quorum have answered, although the members cannot be listed.
+	quorumListens bool
 }
 
 // observation is what is known about one listed member. Zero values are unknown.
@@ -80,6 +83,12 @@ type observation struct {
 
 func (o observation) hasLeader() bool { return o.err == nil && o.status.Leader != 0 }
 
+// runs reports that the member has answered at one of its ports. A restarted etcd answers only at its
+// peer port until it has reached a quorum.
+func (o observation) runs() bool {
+	return o.err == nil || (!o.peerExpiry.IsZero() && o.other.ClusterID == 0)
+}
+
 func (o observation) peerCertExpired(now time.Time) bool {
 	return !o.peerExpiry.IsZero() && o.peerExpiry.Before(now)
 }
@@ -93,6 +102,9 @@ func Compare(ctx context.Context, o Options) (*Report, error) {
 	s.listErr = s.ask(ctx)
 	if s.answered() == 0 {
 		s.leaderless = leaderlessEndpoints(ctx, o)
+	}
+	if len(s.leaderless) > 0 && !s.quorumRuns() {
+		s.quorumListens = mostPeersListen(ctx, o)
 	}
 	if sleep.Canceled(ctx) {
 		return nil, fmt.Errorf("%w while asking for the members", context.Cause(ctx))
@@ -145,6 +157,7 @@ func (s *survey) askWithoutLogin(ctx context.Context, loginErr error) error {
 			return nil
 		}
 	}
+	s.quorumListens = s.quorumRuns()
 	s.list = etcdclient.List{}
 	clear(s.seen)
 	return loginErr
@@ -169,6 +182,29 @@ func leaderlessEndpoints(ctx context.Context, o Options) []string {
 		}
 	}
 	return without
+}
+
+// mostPeersListen reports whether most of the discovered peers serve a certificate at their peer ports.
+func mostPeersListen(ctx context.Context, o Options) bool {
+	if o.DiscoveryErr != nil || len(o.Peers) == 0 {
+		return false
+	}
+	cluster, err := o.ConnectWithoutLogin()
+	if err != nil {
+		return false
+	}
+	defer cluster.Close()
+	var listening atomic.Int64
+	var asking sync.WaitGroup
+	for _, peer := range o.Peers {
+		asking.Go(func() {
+			if _, err := cluster.CertificateExpiry(ctx, peer.PeerURLs[0]); err == nil {
+				listening.Add(1)
+			}
+		})
+	}
+	asking.Wait()
+	return int(listening.Load()) >= etcdclient.Quorum(len(o.Peers))
 }
 
 // askMembers asks each listed member for its status and its details.
@@ -274,6 +310,12 @@ func (s *survey) count(match func(etcdclient.Member, observation) bool) int {
 // answered counts the voters that have reported their status.
 func (s *survey) answered() int {
 	return s.count(func(_ etcdclient.Member, o observation) bool { return o.err == nil })
+}
+
+// quorumRuns reports that enough voters run to elect a leader.
+func (s *survey) quorumRuns() bool {
+	running := s.count(func(_ etcdclient.Member, o observation) bool { return o.runs() })
+	return s.quorumListens || running >= etcdclient.Quorum(len(s.list.Voters()))
 }
 
 // noQuorum reports that the voters that answer have no leader. It is false if the voters that

@@ -86,6 +86,7 @@ func TestReport(t *testing.T) {
 	peerCert := func(left time.Duration) change {
 		return observe("c", func(o *observation) { o.peerExpiry = healthySurvey().Now.Add(left) })
 	}
+	onlyPeerPort := []change{failing("bc", refused()), leaderless("a"), peerCert(1000 * time.Hour)}
 	logEnds := func(at uint64) change {
 		return observe("c", func(o *observation) { o.logEnd, o.acknowledged = at, 60 })
 	}
@@ -125,6 +126,10 @@ func TestReport(t *testing.T) {
 		{"unreadable log", []change{down, logEnds(0)}, Unreachable, differ, "start etcd", "the log ends"},
 		{"only the leader is reachable", []change{failing("bc", refused())}, Unreachable, differ, "2 could not be asked", "quorum"},
 		{"no quorum", []change{failing("ab", refused()), leaderless("c")}, Unhealthy, "no-quorum", "--rebirth", "replace"},
+		{"a quorum with an open peer port", onlyPeerPort, Unreachable, "no-quorum", "peer ports are open", "--rebirth"},
+		{"no quorum, and an open peer port", onlyPeerPort, Unreachable, "no-quorum", "its peer port is open", "start etcd"},
+		{"another cluster's peer port", append(onlyPeerPort, displacedBy("http://c:2380")), OtherCluster, "no-quorum", "--rebirth", "are open"},
+		{"a learner's peer port", []change{learner, down, peerCert(1000 * time.Hour)}, LearnerUnreachable, differ, "its log", "start etcd"},
 		{"no election", []change{leaderless("abc")}, Unhealthy, "no-quorum", "peer ports", "--rebirth"},
 		{"the quorum refuses this host", []change{failing("ab", noUser()), leaderless("c")}, Unhealthy, differ, "ETCDINIT_USER", "quorum"},
 		{"no list", []change{noList(refused())}, NotAsked, "no-cluster", "connection refused", "no running cluster"},
@@ -202,5 +207,46 @@ func TestRenamedHostHasBothNames(t *testing.T) {
 	s.list.Members[2].Name = "old"
 	if rows := s.rows(); rows[2].Name != "c" || rows[2].MemberName != "old" || rows[0].MemberName != "" {
 		t.Errorf("%+v", rows)
+	}
+}
+
+// openPeerPorts is a cluster that answers only at these peer URLs.
+type openPeerPorts struct {
+	Cluster
+	urls []string
+}
+
+func (openPeerPorts) Close() error { return nil }
+
+func (openPeerPorts) LocalList(context.Context) (etcdclient.List, error) {
+	return etcdclient.List{}, noUser()
+}
+
+func (p openPeerPorts) CertificateExpiry(_ context.Context, url string) (time.Time, error) {
+	if !slices.Contains(p.urls, url) {
+		return time.Time{}, refused()
+	}
+	return time.Now(), nil
+}
+
+// With authentication, nobody can list the members of a cluster that has no quorum.
+func TestOpenPeerPortsWithoutLogin(t *testing.T) {
+	t.Parallel()
+	for want, urls := range map[string][]string{
+		"start etcd":          {"http://a:2380"},
+		"peer ports are open": {"http://a:2380", "http://b:2380"},
+	} {
+		o := healthySurvey().Options
+		o.Endpoints = []string{"http://a:2379"}
+		o.Connect = func() (Cluster, error) { return nil, refused() }
+		o.ConnectWithoutLogin = func() (Cluster, error) { return openPeerPorts{urls: urls}, nil }
+		o.HasLeader = func(context.Context, string) (bool, error) { return false, nil }
+		r, err := Compare(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(fmt.Sprint(r.Err()), want) {
+			t.Errorf("with %v: %v", urls, r.Err())
+		}
 	}
 }

@@ -138,7 +138,7 @@ func (s *survey) verdict(r *Report) *exit.Error {
 	switch refusal := s.refusal(); {
 	case len(s.leaderless) > 0:
 		return &exit.Error{
-			Status: exit.Disagree, Reason: exit.ReasonNoQuorum, Hints: s.lostQuorumHints(),
+			Status: exit.Disagree, Reason: exit.ReasonNoQuorum, Hints: s.quorumHints(),
 			Msg: fmt.Sprintf("the cluster has no quorum: %d of %d endpoints answered, and none has a leader", len(s.leaderless), len(s.Endpoints)),
 			Details: []string{
 				exit.Detail("asked", strings.Join(s.Endpoints, ", ")), exit.Detail("without a leader", strings.Join(s.leaderless, ", ")),
@@ -199,15 +199,17 @@ func (s *survey) quorumHints() []string {
 	if s.answered() >= etcdclient.Quorum(len(voters)) {
 		return []string{"the voters run but cannot elect a leader: check the firewall and the certificates of their peer ports"}
 	}
+	if s.quorumRuns() {
+		return []string{
+			"most peer ports are open, but there is no leader: check the certificates and the firewall of those ports",
+			"see the log of each voter that serves no client; if etcdinit still waits there, it has logged the fix",
+		}
+	}
 	if i := slices.IndexFunc(voters, func(m etcdclient.Member) bool { return !m.Started() }); i >= 0 {
 		return []string{"if the voter that never started was added by mistake, see etcdinit rescue --as-member " + voters[i].ID.String()}
 	}
-	return s.lostQuorumHints()
-}
-
-func (s *survey) lostQuorumHints() []string {
 	return []string{
-		"start etcd on the voters that do not answer", s.crashHint(),
+		"start etcd on the voters that do not answer at any port", s.crashHint(),
 		"if most disks are lost for good, stop etcd on every node and run etcdinit rescue --rebirth --dry-run on all of them",
 	}
 }

@@ -241,12 +241,12 @@ func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 		return row.with(state, why, replaceHint)
 	case o.leaderConnected:
 		return row.with(state, why, "the leader is connected to it, so check its advertise-client-urls and the firewall of its client port")
+	case !o.peerExpiry.IsZero():
+		return row.with(state, why, "its peer port is open, but etcd serves no client before it reaches the others: see its log")
 	case m.IsLearner:
 		return row.with(state, why, "start etcd there", s.crashHint(), "if that node is gone for good, remove the learner:").run(s.removal(m))
 	case s.noQuorum():
 		return row.with(state, why)
-	case !o.peerExpiry.IsZero():
-		return row.with(state, why, "its peer port is open, but etcd serves no client before it reaches the others: see its log")
 	}
 	return row.with(state, why,
 		"start etcd there; if its disk is lost, start with --if-running=replace",
