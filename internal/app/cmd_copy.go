@@ -16,7 +16,10 @@ func (a *app) copyCommand() command {
 		name:      "copy-self",
 		usage:     "copy this program to a file, for a container whose image lacks it",
 		argsUsage: "FILE",
-		hidden:    true,
+		description: `Run it in an init container, with FILE on a volume that etcd's container also mounts.
+Every user can run the copy. An existing FILE is overwritten.
+
+   etcdinit copy-self /opt/etcdinit/etcdinit`,
 		run: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return exit.UsageWithHints("copy-self needs exactly one file", "usage: etcdinit copy-self FILE")
@@ -44,5 +47,17 @@ func copySelf(to string) error {
 		return err
 	}
 	_, err = io.Copy(f, self)
+	if err == nil {
+		err = allowEveryUser(f)
+	}
 	return errors.Join(err, f.Close())
+}
+
+// allowEveryUser lets every user run a file, whatever the umask is. A device or a pipe keeps its mode.
+func allowEveryUser(f *os.File) error {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return f.Chmod(0o755)
 }

@@ -24,8 +24,6 @@ type command struct {
 
 	// heading is where the program's help lists a command. The default is headingOther.
 	heading heading
-	// hidden leaves the command out of the help.
-	hidden bool
 	// helpArgument makes the argument "help" show the help of a subcommand.
 	helpArgument bool
 	// mainFlags are the flags that --help shows, in this order. Without any, it shows all flags.
@@ -138,7 +136,6 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		Description:     cmd.description,
 		Flags:           slices.Concat(cmd.flags, logFlags("", "")),
 		BashComplete:    cmd.complete,
-		Hidden:          cmd.hidden,
 		HideHelpCommand: !cmd.helpArgument,
 	}
 	for _, f := range built.Flags {
