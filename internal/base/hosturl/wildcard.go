@@ -1,9 +1,6 @@
 package hosturl
 
-import (
-	"net/netip"
-	"slices"
-)
+import "net/netip"
 
 // Wildcard reports whether a host stands for every address of a machine: 0.0.0.0, :: or none.
 func Wildcard(host string) bool {
@@ -22,19 +19,14 @@ func ReplaceWildcard(clientURLs, peerURLs []string) []string {
 		}
 	}
 	var urls []string
-	add := func(url string) {
-		if !slices.Contains(urls, url) {
-			urls = append(urls, url)
-		}
-	}
 	for _, raw := range clientURLs {
 		u, ok := Split(raw)
 		if !ok || !Wildcard(u.Host) || len(hosts) == 0 {
-			add(raw)
+			urls = appendNew(urls, raw)
 			continue
 		}
 		for _, u.Host = range hosts {
-			add(u.String())
+			urls = appendNew(urls, u.String())
 		}
 	}
 	return urls

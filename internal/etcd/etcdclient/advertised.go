@@ -36,7 +36,7 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 		}
 		var urls []string
 		for _, m := range list.Members {
-			for _, u := range m.ClientURLs {
+			for _, u := range EndpointsOf(m) {
 				// Another host's socket or loopback address would lead to whatever runs here.
 				at, isTCP := hosturl.Split(u)
 				if isTCP && !m.IsLearner && (!hosturl.Loopback(at.Host) || hosturl.Loopback(hosturl.Host(peerURL))) {

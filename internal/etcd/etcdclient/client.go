@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -235,6 +236,9 @@ func (c *Client) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 func (c *Client) Agreed(ctx context.Context, m Member) int {
 	agreed := make(map[uint64]bool)
 	for _, endpoint := range c.endpoints {
+		if !c.access.Connects(ctx, []string{endpoint}) { // gRPC would retry for all of CallTime
+			continue
+		}
 		one, err := Open([]string{endpoint}, c.access) // it has its own deadlines
 		if err != nil {
 			continue
@@ -368,21 +372,27 @@ func (c *Client) statusFailure(ctx context.Context, endpoint string, err error) 
 	return err
 }
 
-// refuses returns an error if no process listens at an endpoint: gRPC would try again, a second
-// apart, until the time is up. gRPC finds any other error itself.
+// refuses returns an error if an endpoint's name does not resolve, or no process listens there. gRPC
+// would try again, a second apart, until the time is up. It finds any other error itself.
 func (c *Client) refuses(ctx context.Context, endpoint string) error {
 	u, ok := hosturl.Split(endpoint)
 	if !ok || !strings.HasPrefix(u.Scheme, "http") {
 		return nil // gRPC says what is wrong with it
 	}
 	conn, err := c.access.dial(ctx, "tcp", u.Addr())
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if lookupFailed(err) || errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
 	if err == nil {
 		_ = conn.Close() // it was only a test
 	}
 	return nil
+}
+
+// lookupFailed reports whether a connection failed because its host name did not resolve.
+func lookupFailed(err error) bool {
+	_, failed := errors.AsType[*net.DNSError](err)
+	return failed
 }
 
 // StatusOf asks a member wherever its ID answers: at an advertised URL, or else at another endpoint
@@ -406,7 +416,9 @@ func (c *Client) reach(ctx context.Context, m Member) (string, Status, error) {
 			err = &Error{Other, "ask " + m.Name, &WrongMemberError{Endpoint: endpoint, Got: s.MemberID, Want: m.ID}}
 		}
 		// Messages name the advertised URLs. Refused credentials matter wherever they were refused.
-		if slices.Contains(m.ClientURLs, endpoint) || (ReasonOf(err) == Denied && c.access.Scope.Endpoints[endpoint] == m.ID) {
+		denied := ReasonOf(err) == Denied && c.access.Scope.Endpoints[endpoint] == m.ID
+		replacesBareName := lookupFailed(failed) && slices.Contains(EndpointsOf(m), endpoint)
+		if slices.Contains(m.ClientURLs, endpoint) || denied || replacesBareName {
 			failed = err
 		}
 	}

@@ -113,7 +113,7 @@ func reasonFor(err error) Reason {
 		code = e.Code()
 	}
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
+	case lookupFailed(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
 		code == codes.DeadlineExceeded, code == codes.Unavailable, code == codes.Canceled:
 		return Unreachable
 	}

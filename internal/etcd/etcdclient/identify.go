@@ -77,6 +77,9 @@ func AdvertisesOnlyLoopback(m Member) bool {
 	return len(m.ClientURLs) > 0 && !slices.ContainsFunc(m.ClientURLs, public)
 }
 
+// EndpointsOf returns the URLs at which to try a member's client port, the advertised ones first.
+func EndpointsOf(m Member) []string { return hosturl.ClientEndpoints(m.ClientURLs, m.PeerURLs) }
+
 // routesTo returns the URLs at which a member may answer, the likeliest first.
 func (c *Client) routesTo(m Member) []string {
 	var known, untried []string
@@ -90,7 +93,7 @@ func (c *Client) routesTo(m Member) []string {
 	}
 	slices.Sort(known)
 	slices.Sort(untried)
-	urls := slices.Concat(m.ClientURLs, known)
+	urls := slices.Concat(EndpointsOf(m), known)
 	if AdvertisesOnlyLoopback(m) { // for any other member that is down, these would only add timeouts
 		urls = slices.Concat(urls, c.endpoints, untried)
 	}

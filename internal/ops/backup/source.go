@@ -197,7 +197,7 @@ func survey(ctx context.Context, cluster Cluster, list etcdclient.List) []*sourc
 		}
 	}
 	for _, m := range list.Voters() {
-		for _, endpoint := range m.ClientURLs {
+		for _, endpoint := range etcdclient.EndpointsOf(m) {
 			add(endpoint, m)
 		}
 	}

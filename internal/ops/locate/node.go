@@ -90,7 +90,7 @@ func (n node) isIn(list etcdclient.List) bool {
 func (n node) clientURLsOf(members []etcdclient.Member) []string {
 	var urls []string
 	for _, m := range members {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, etcdclient.EndpointsOf(m)...)
 		if len(m.ClientURLs) == 0 || etcdclient.AdvertisesOnlyLoopback(m) {
 			urls = append(urls, n.etcd.ClientURLsOn(hosturl.FirstHost(m.PeerURLs))...)
 		}

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/boottime"
-	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -412,20 +411,20 @@ func (p *Promotion) connect() error {
 	if r := p.id.Record; r != nil {
 		for _, m := range r.Members {
 			if m.ID != p.id.MemberID {
-				urls = append(urls, hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs)...)
+				urls = append(urls, etcdclient.EndpointsOf(m)...)
 			}
 		}
 	}
 	for _, m := range p.list.Members {
 		if m.ID != p.id.MemberID && !m.IsLearner {
-			urls = append(urls, m.ClientURLs...)
+			urls = append(urls, etcdclient.EndpointsOf(m)...)
 		}
 	}
 	if p.alone {
 		urls = nil
 	}
 	for _, m := range p.voters {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, etcdclient.EndpointsOf(m)...)
 	}
 	if len(urls) == 0 || p.id.Record == nil || p.id.Record.Kind != seed.RecordJoin {
 		// a voter knows the others; a learner does not list them

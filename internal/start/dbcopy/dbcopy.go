@@ -134,7 +134,7 @@ func othersMayDoBetter(ctx context.Context, err error) bool {
 // that they report. A database that has applied that entry lists this member.
 func donors(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.List) (found []Donor, need uint64) {
 	for _, m := range list.Voters() {
-		for _, endpoint := range m.ClientURLs {
+		for _, endpoint := range etcdclient.EndpointsOf(m) {
 			// localhost or a load balancer may lead to another member
 			if s, err := cluster.Status(ctx, endpoint); err == nil && s.MemberID == m.ID {
 				found = append(found, Donor{m.ID, endpoint, s})

@@ -76,7 +76,7 @@ func (f *Facts) endpoints(peers []barrier.PeerView) []string {
 			if hosturl.Same(l.PeerURLs, f.Plan.Self.PeerURLs) {
 				continue
 			}
-			for _, u := range hosturl.ReplaceWildcard(l.ClientURLs, l.PeerURLs) {
+			for _, u := range hosturl.ClientEndpoints(l.ClientURLs, l.PeerURLs) {
 				if !slices.Contains(endpoints, u) {
 					endpoints = append(endpoints, u)
 				}

@@ -35,7 +35,7 @@ func (f *Facts) Renamed(discovered []string) exit.Message {
 func (f *Facts) storedEndpoints() (endpoints []string) {
 	for _, m := range f.State.Members {
 		if !m.IsLearner {
-			endpoints = append(endpoints, hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs)...)
+			endpoints = append(endpoints, hosturl.ClientEndpoints(m.ClientURLs, m.PeerURLs)...)
 		}
 	}
 	if len(endpoints) == 0 {

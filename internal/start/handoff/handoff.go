@@ -52,7 +52,8 @@ func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	if b.Discovery.FromInitialCluster() { // etcd runs as it would without etcdinit
 		h.Name = cmp.Or(b.Etcd.Name, h.Name)
 		if len(b.Etcd.AdvertisePeerURLs) > 0 {
-			h.AdvertisePeerURLs = b.Etcd.AdvertisePeerURLs
+			// A learner without data takes the voters' URLs from their requests, and must be able to resolve them.
+			h.AdvertisePeerURLs = hosturl.QualifyBare(b.Etcd.AdvertisePeerURLs, self.PeerURLs)
 		}
 		if len(b.Etcd.AdvertiseClients) == 0 && b.unreachable(h.AdvertiseClientURLs) && len(b.Etcd.DefaultClientURLs()) > 0 {
 			h.AdvertiseClientURLs = b.Etcd.DefaultClientURLs()

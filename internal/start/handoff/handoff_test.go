@@ -121,3 +121,25 @@ func TestAdvertisedClientsOnLoopback(t *testing.T) {
 		}
 	}
 }
+
+// TestAdvertisedPeersWithList: the flag wins over the stored URL, except for a bare host name.
+func TestAdvertisedPeersWithList(t *testing.T) {
+	self := seed.Member{Name: "etcd-0", PeerURLs: []string{"http://etcd-0.etcd:2380"}}
+	for _, tt := range []struct{ name, flag, want string }{
+		{"no flag", "", "http://etcd-0.etcd:2380"},
+		{"a bare name", "http://etcd-0:2380", "http://etcd-0.etcd:2380"},
+		{"a bare name with a new scheme and port", "https://etcd-0:2390", "https://etcd-0.etcd:2390"},
+		{"a bare name after an address", "http://192.0.2.1:2380 http://etcd-0:2380", "http://192.0.2.1:2380 http://etcd-0.etcd:2380"},
+		{"a new address", "http://192.0.2.1:2380", "http://192.0.2.1:2380"},
+		{"a new domain", "http://etcd-0.other:2380", "http://etcd-0.other:2380"},
+		{"another bare name", "http://etcd:2380", "http://etcd:2380"},
+	} {
+		b := Builder{
+			Etcd:      &etcdconf.Config{AdvertisePeerURLs: strings.Fields(tt.flag)},
+			Discovery: peerset.Options{List: peerset.List{self}},
+		}
+		if got := strings.Join(b.For(&self).AdvertisePeerURLs, " "); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package join
 import (
 	"context"
 
-	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -128,7 +127,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 // v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
 func (t *Tracker) v2Keys(ctx context.Context) Cause {
 	for m := range t.answering(ctx) {
-		for _, endpoint := range hosturl.ReplaceWildcard(m.ClientURLs, m.PeerURLs) {
+		for _, endpoint := range etcdclient.EndpointsOf(m) {
 			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
 				return Cause{Kind: V2Keys, Member: m}
 			}

@@ -29,7 +29,7 @@ func (t *Tracker) endpoints() []string {
 	var urls []string
 	add := func(clientURLs, peerURLs []string) {
 		if !hosturl.Same(peerURLs, n.Plan.Self.PeerURLs) && !t.hasEmptyDisk(peerURLs) && !t.mayHaveLeft(peerURLs) {
-			urls = append(urls, hosturl.ReplaceWildcard(clientURLs, peerURLs)...)
+			urls = append(urls, hosturl.ClientEndpoints(clientURLs, peerURLs)...)
 		}
 	}
 	for i := range n.View.Peers {
@@ -78,7 +78,7 @@ func (t *Tracker) statusOf(ctx context.Context, m etcdclient.Member) (etcdclient
 	s, err := t.conn.Cluster.StatusOf(ctx, m)
 	if etcdclient.ReasonOf(err) == etcdclient.Unreachable {
 		t.unreachable[m.ID] = err
-		t.noteWait(began, len(m.ClientURLs))
+		t.noteWait(began, len(etcdclient.EndpointsOf(m)))
 	}
 	return s, err
 }
@@ -107,7 +107,7 @@ func (t *Tracker) contacts(ctx context.Context, id types.ID) map[types.ID]etcdcl
 		if m.ID == id || t.unreachable[m.ID] != nil {
 			continue
 		}
-		for _, endpoint := range m.ClientURLs {
+		for _, endpoint := range etcdclient.EndpointsOf(m) {
 			began := t.node.Clock()
 			request, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
 			peers, err := t.conn.Cluster.Peers(request, endpoint)
