@@ -94,8 +94,14 @@ func patched(t *testing.T, manifest string, patches ...string) map[string]object
 	for _, patch := range patches {
 		text += fmt.Sprintf("- patch: %q\n", patch)
 	}
+	return kustomizeFiles(t, map[string]string{"own.yaml": manifest, "kustomization.yaml": text})
+}
+
+// kustomizeFiles builds a folder with these files.
+func kustomizeFiles(t *testing.T, files map[string]string) map[string]object {
+	t.Helper()
 	dir := t.TempDir()
-	for name, content := range map[string]string{"own.yaml": manifest, "kustomization.yaml": text} {
+	for name, content := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -112,12 +118,55 @@ func names(list any) []string {
 	return found
 }
 
-// The StatefulSet's page has two rules for kustomize. Each is needed, and each works.
-func TestOwnStatefulSetPatches(t *testing.T) {
+// yamlBlocks returns the YAML blocks of a page by heading.
+func yamlBlocks(t *testing.T, path string) map[string][]string {
+	t.Helper()
 	blocks := map[string][]string{}
-	for _, block := range pagetest.Read(t, "../docs/add-to-statefulset.md").All("yaml") {
+	for _, block := range pagetest.Read(t, path).All("yaml") {
 		blocks[block.Heading] = append(blocks[block.Heading], block.Text)
 	}
+	return blocks
+}
+
+// The patch for a chart keeps etcd's flags and its liveness probe, and replaces its startup probe.
+func TestRunningStatefulSetPatch(t *testing.T) {
+	const chart = `{apiVersion: v1, kind: Service, metadata: {name: etcd}}
+---
+{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}, spec: {template: {spec: {containers: [
+  {name: etcd, command: [etcd, --data-dir=/data], startupProbe: {tcpSocket: {port: 2379}}, livenessProbe: {tcpSocket: {port: 2379}}}]}}}}`
+	blocks := yamlBlocks(t, "../docs/add-to-running-statefulset.md")
+	all := kustomizeFiles(t, map[string]string{
+		"kustomization.yaml": "namespace: own\nresources: [chart.yaml]\n" + blocks["A chart without hooks"][0],
+		"chart.yaml":         chart,
+		"prepare.yaml":       blocks["Prepare the StatefulSet"][0],
+		"etcdinit.yaml":      blocks["Add the prefix"][0],
+	})
+	for field, want := range map[string]string{
+		"command":       "[/opt/etcdinit/etcdinit exec --timeout=0 --log-format=console -- etcd --data-dir=/data]",
+		"startupProbe":  "map[failureThreshold:1800 httpGet:map[path:/readyz port:2379] periodSeconds:2]",
+		"livenessProbe": "map[tcpSocket:map[port:2379]]",
+	} {
+		if got := fmt.Sprint(get(all["StatefulSet own/etcd"], "spec", "template", "spec", "containers", 0, field)); got != want {
+			t.Errorf("%s is %s, want %s", field, got, want)
+		}
+	}
+}
+
+// A pod keeps the QoS class Guaranteed if each added container has both limits and no requests.
+func TestOwnStatefulSetStaysGuaranteed(t *testing.T) {
+	blocks := yamlBlocks(t, "../docs/add-to-statefulset.md")
+	set := patched(t, blocks["The init container"][0], blocks["Replace a lost volume"][0])["StatefulSet own/etcd"]
+	for i := range 2 {
+		resources := get(set, "spec", "template", "spec", "initContainers", i, "resources")
+		if get(resources, "limits", "cpu") == nil || get(resources, "limits", "memory") == nil || get(resources, "requests") != nil {
+			t.Errorf("init container %d has the resources %v", i, resources)
+		}
+	}
+}
+
+// The StatefulSet's page has two rules for kustomize. Each is needed, and each works.
+func TestOwnStatefulSetPatches(t *testing.T) {
+	blocks := yamlBlocks(t, "../docs/add-to-statefulset.md")
 
 	t.Run("the port's protocol", func(t *testing.T) {
 		const own = "{apiVersion: v1, kind: Service, metadata: {name: etcd}, spec: {ports: [{name: peer, port: 2380, protocol: TCP}]}}"

@@ -4,174 +4,156 @@ package kubernetes
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
 
-// parallel is the page's podManagementPolicy as a patch of its own.
-const parallel = ownHead + "  podManagementPolicy: Parallel\n"
-
-// runningCluster is the StatefulSet of testdata/running.yaml, whose owner follows docs/add-to-statefulset.md.
-type runningCluster struct {
-	*client
-	manual ownPage
-}
-
-// startRunning boots a cluster without etcdinit, and writes some keys. The patches are part of its manifest.
-func startRunning(t *testing.T, ns string, patches ...string) runningCluster {
-	t.Helper()
-	r := runningCluster{client: &client{ns: ns}, manual: readOwnPage(t)}
-	ownVolumes(t)
-	namespace(t, ns)
-	must(t, "kubectl -n %s create secret generic etcd-root --from-literal=password='%s'", ns, rootPassword)
-	r.apply(t, 3, append(patches, parallel)...)
-	allReady(t, ns, 3, 3*time.Minute)
-	// The client logs in as soon as the cluster asks for that.
-	r.client = connect(t, ns, rootPassword, service("etcd-client", ns))
-	r.fill(t, 100)
-	return r
-}
-
-// apply applies the manifest with these blocks of the page, after the changes that the page asks of its reader.
-func (r runningCluster) apply(t *testing.T, size int, blocks ...string) {
-	t.Helper()
-	values := strings.NewReplacer(
-		"/data", "/var/run/etcd",
-		"port: 2380}", "port: 2380, protocol: TCP}",
-		"--size=3", fmt.Sprintf("--size=%d", size),
-		otherArguments, indent("- --initial-cluster-token=running\n- --listen-metrics-urls=http://0.0.0.0:8080\n"),
-	)
-	manifest := edit(t, testdata(t, "running.yaml"), `replicas: 3`, fmt.Sprintf("replicas: %d", size))
-	applyPatched(t, r.ns, manifest, values, blocks)
-}
-
-// change applies the blocks, and waits until all pods have them and all members vote.
-func (r runningCluster) change(t *testing.T, size int, blocks ...string) {
-	t.Helper()
-	awaitMinReady(t, r.ns)
-	r.apply(t, size, blocks...)
-	must(t, "kubectl -n %s rollout status statefulset/etcd --timeout=7m", r.ns)
-	for name, p := range allReady(t, r.ns, size, 2*time.Minute) {
-		if p.Status.QOSClass != "Guaranteed" {
-			t.Errorf("%s has the QoS class %s, want Guaranteed", name, p.Status.QOSClass)
-		}
-		for _, c := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
-			if c.RestartCount != 0 {
-				t.Errorf("a container of %s was restarted after %+v", name, c.LastState.Terminated)
-			}
-		}
-	}
-	r.voters(t, size, "", memberList{})
-}
-
-// useFullNames gives each member the full name of its pod, with the page's command.
-func (r runningCluster) useFullNames(t *testing.T) {
-	t.Helper()
-	const section = "If the cluster already runs"
-	r.manual.elsewhere(section, 0)
-	for _, m := range r.voters(t, 3, "", memberList{}).Members {
-		values := strings.NewReplacer("MEMBER-ID", strconv.FormatUint(m.ID, 16), "etcd-0", m.Name, "NAMESPACE", r.ns)
-		must(t, "kubectl -n %s exec etcd-0 -c etcd -- %s", r.ns, values.Replace(r.manual.blocks[section][0]))
-	}
-}
-
-// orphan deletes the StatefulSet but not its pods, with the command in the page's table.
-func (r runningCluster) orphan(t *testing.T) {
-	t.Helper()
-	command := regexp.MustCompile("kubectl delete statefulset[^`]*").FindString(must(t, "cat %s", r.manual.path))
-	must(t, "%s -n %s", command, r.ns)
-}
-
-// TestOwnLife takes a running cluster through every step of docs/add-to-statefulset.md, while a client writes.
+// TestOwnLife takes StatefulSets through both of their pages, under a DNS cache and while a client writes.
+// The subtests mostly wait, so all of them run at once, whatever -test.parallel is.
 func TestOwnLife(t *testing.T) {
+	withDNSCache(t)
+	ownVolumes(t)
+	var running sync.WaitGroup
+	running.Go(func() { t.Run("srv", lifeFromSRV) })
+	running.Go(func() { t.Run("shell", lifeWithShellAndHook) })
+	for _, s := range []shape{
+		{name: "args", domain: "etcd", checksFirst: true},
+		{name: "ordered", domain: "etcd.ordered", checksFirst: true, fromChart: true},
+		{name: "mutual-tls", domain: "etcd.mutual-tls.svc.cluster.local", hasTLS: true},
+		{name: "bare-names", domain: "etcd", grows: true},
+	} {
+		running.Go(func() { t.Run(s.name, s.life) })
+	}
+	running.Wait()
+}
+
+// lifeFromSRV takes a new cluster through every step of docs/add-to-statefulset.md.
+func lifeFromSRV(t *testing.T) {
 	const ns = "own-life"
-	r := startRunning(t, ns)
-	manual := r.manual
+	manual := readOwnPage(t)
+	namespace(t, ns)
+	createRootSecret(t, ns)
+	apply := func(size int, blocks ...string) {
+		values := strings.NewReplacer(
+			"/data", "/var/run/etcd",
+			"port: 2380}", "port: 2380, protocol: TCP}",
+			"--size=3", fmt.Sprintf("--size=%d", size),
+			otherArguments, indent("- --initial-cluster-token=running\n- --listen-metrics-urls=http://0.0.0.0:8080\n"),
+		)
+		manifest := edit(t, testdata(t, "shell.yaml"), `replicas: 3`, fmt.Sprintf("replicas: %d", size))
+		applyPatched(t, ns, manifest, values, blocks)
+	}
+	lines := []string{manual.service, manual.boot}
+	apply(3, lines...)
+	allReady(t, ns, 3, 5*time.Minute)
+	manual.check(t, ns)
+	// The client logs in as soon as the cluster asks for that.
+	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	// With this much data, a new member copies the database.
+	c.fill(t, 10)
 	for i := range 8 {
-		if _, err := r.Put(t.Context(), fmt.Sprint("large/", i), strings.Repeat("x", 1<<20)); err != nil {
+		if _, err := c.Put(t.Context(), fmt.Sprint("large/", i), strings.Repeat("x", 1<<20)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// The owner's StatefulSet has the default podManagementPolicy, with which it could not have booted here.
-	r.orphan(t)
-	r.apply(t, 3)
-	first := r.voters(t, 3, "", memberList{})
-	control(t, "dns", "30") // kubeadm's CoreDNS has this cache.
-	t.Cleanup(func() { control(t, "dns", "0") })
+	awaitMinReady(t, ns)
 
-	r.during(t, "the whole page", func() {
-		t.Log("step: the cluster gets the lines")
-		r.useFullNames(t)
-		r.orphan(t)
-		lines := []string{manual.service, manual.boot}
-		r.change(t, 3, lines...)
-		manual.check(t, ns)
+	c.step(t, "a rollout", 3, func() {
 		lines = append(lines, manual.heal, ownQuickReplace)
-		r.change(t, 3, lines...)
-
-		t.Log("step: authentication, and a restart without a login")
-		etcdctl(t, ns, "etcd-0", fmt.Sprintf("user add 'root:%s'", rootPassword))
-		etcdctl(t, ns, "etcd-0", "auth enable")
-		needsUser(t, ns, "etcd-0")
-		awaitMinReady(t, ns)
+		apply(3, lines...)
+	})
+	c.step(t, "a restart without a login", 3, func() {
+		enableAuth(t, ns)
 		deletePods(t, ns, "etcd-0")
-		r.change(t, 3, lines...)
-		eventually(t, time.Minute, "the sidecar knows that its member votes", func() error {
+		eventually(t, 3*time.Minute, "the sidecar knows that its member votes", func() error {
+			pause(t, 2*time.Second)
 			_, err := sh(t, "kubectl -n "+ns+" logs etcd-0 -c promote | grep ' votes$'")
 			return err
 		})
+	})
+	c.step(t, "five members", 5, func() {
 		lines = append(lines, manual.login)
-		r.change(t, 3, lines...)
-
-		t.Log("step: a volume is lost")
-		awaitMinReady(t, ns)
-		loseVolume(t, ns, "etcd-0")
-		r.voters(t, 3, "etcd-0", first)
-		r.change(t, 3, lines...)
-
-		t.Log("step: five members")
-		r.change(t, 5, lines...)
-
-		t.Log("step: three members")
+		apply(5, lines...)
+	})
+	c.step(t, "three members", 3, func() {
 		manual.kubectl(t, ns, "Grow and shrink", 0)
-		r.change(t, 3, lines...)
+		apply(3, lines...)
 		manual.kubectl(t, ns, "Grow and shrink", 1)
-
-		t.Log("step: the lines are taken out")
+	})
+	c.step(t, "a lost volume and a snapshot", 3, func() {
+		before := c.voters(t, 3, "", memberList{})
+		loseVolume(t, ns, "etcd-0")
+		c.voters(t, 3, "etcd-0", before)
+		const save = "          - name: save\n"
+		login := strings.ReplaceAll(indent(manual.snippet(t, "Authentication", 0)), "        ", "            ")
+		saveOwn(t, ns, strings.NewReplacer(save, save+login))
+	})
+	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
+	c.step(t, "the lines are taken out", 3, func() {
 		kept := edit(t, manual.boot, `(?s)      initContainers:.*`, "")
-		r.change(t, 3, manual.service, kept, manual.etcdFlags)
-	}).keptQuorum(t)
+		apply(3, manual.service, kept, manual.etcdFlags)
+	})
+	wantNoInitContainers(t, ns)
+	manual.complete(t)
+}
 
+// step makes a change while the client writes. The cluster must keep its quorum and its ID, and no container
+// of the resulting pods may have failed.
+func (c *client) step(t *testing.T, what string, size int, change func()) {
+	t.Helper()
+	var before memberList
+	eventually(t, time.Minute, "the members are listed", func() (err error) {
+		before, err = c.list(t.Context())
+		return err
+	})
+	oldPods := pods(t, c.ns)
+	c.during(t, c.ns+": "+what, func() {
+		change()
+		if after := c.awaitRollout(t, size); after.Header.ClusterID != before.Header.ClusterID {
+			t.Errorf("cluster %x, want %x", after.Header.ClusterID, before.Header.ClusterID)
+		}
+	}).keptQuorum(t)
+	for name, p := range pods(t, c.ns) {
+		if p.Metadata.UID == oldPods[name].Metadata.UID {
+			continue
+		}
+		for _, status := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
+			if status.RestartCount != 0 {
+				t.Errorf("%s: a container of %s was restarted after %+v", what, name, status.LastState.Terminated)
+			}
+		}
+	}
+}
+
+// awaitRollout waits until all pods have the newest template and vote, and the next change may begin.
+func (c *client) awaitRollout(t *testing.T, size int) memberList {
+	t.Helper()
+	must(t, "kubectl -n %s rollout status statefulset/etcd --timeout=470s", c.ns)
+	allReady(t, c.ns, size, 4*time.Minute)
+	awaitMinReady(t, c.ns)
+	return c.voters(t, size, "", memberList{})
+}
+
+// createRootSecret creates the Secret that the page's login refers to.
+func createRootSecret(t *testing.T, ns string) {
+	t.Helper()
+	must(t, "kubectl -n %s create secret generic etcd-root --from-literal=password='%s'", ns, rootPassword)
+}
+
+func enableAuth(t *testing.T, ns string) {
+	t.Helper()
+	etcdctl(t, ns, "etcd-0", fmt.Sprintf("user add 'root:%s'", rootPassword))
+	etcdctl(t, ns, "etcd-0", "auth enable")
+	needsUser(t, ns, "etcd-0")
+}
+
+func wantNoInitContainers(t *testing.T, ns string) {
+	t.Helper()
 	for name, p := range pods(t, ns) {
 		if len(p.Status.InitContainerStatuses) != 0 {
 			t.Errorf("%s still has init containers", name)
 		}
 	}
-	if last := r.voters(t, 3, "etcd-0", first); last.Header.ClusterID != first.Header.ClusterID {
-		t.Errorf("cluster %x, want %x", last.Header.ClusterID, first.Header.ClusterID)
-	}
-	manual.complete(t)
-}
-
-// TestOwnPreStopHook adds the lines to a cluster whose pods remove their members when they stop.
-func TestOwnPreStopHook(t *testing.T) {
-	hook := podPatch("containers", container("etcd", `lifecycle:
-  preStop:
-    exec:
-      command:
-      - /bin/sh
-      - -c
-      - etcdctl member list | while IFS=', ' read -r id _ name _; do [ "$name" != "$HOSTNAME" ] || etcdctl member remove "$id"; done
-`))
-	r := startRunning(t, "own-hook", hook)
-	before := r.voters(t, 3, "", memberList{})
-	r.during(t, "the last run of the hook", func() {
-		r.useFullNames(t)
-		r.change(t, 3, r.manual.service, r.manual.boot, r.manual.heal, ownQuickReplace)
-	}).keptQuorum(t)
-	r.voters(t, 3, "etcd-2", before)
 }

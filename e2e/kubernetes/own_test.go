@@ -28,7 +28,7 @@ func readOwnPage(t *testing.T) ownPage {
 	p.service = p.snippet(t, "The Service", 0)
 	p.boot = p.snippet(t, "The init container", 0)
 	p.heal = p.snippet(t, lostVolume, 0)
-	login := p.snippet(t, lostVolume, 2)
+	login := p.snippet(t, "Authentication", 0)
 	p.login = podPatch("initContainers", container("etcdinit", login), container("promote", login))
 
 	flags := container("etcd", "command: [etcd]\n"+p.snippet(t, "With flags only", 0))
@@ -57,7 +57,7 @@ func podPatch(list string, containers ...string) string {
 const ownHead = "apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {name: etcd}\nspec:\n"
 
 // kubectl runs a block of the page, which names no namespace, and returns the output.
-func (p ownPage) kubectl(t *testing.T, ns, title string, n int) string {
+func (p *page) kubectl(t *testing.T, ns, title string, n int) string {
 	t.Helper()
 	p.elsewhere(title, n)
 	return must(t, "%s", strings.Replace(p.blocks[title][n], "kubectl", "kubectl -n "+ns, 1))
@@ -85,13 +85,16 @@ func TestOwnStatefulSet(t *testing.T) {
 		{"own-flags", manual.flagsBoot, manual.flagsHeal},
 	} {
 		t.Run(form.ns, func(t *testing.T) {
+			t.Parallel()
 			c := bootOwn(t, form.ns, manual.service, form.boot)
 			manual.check(t, form.ns)
 			before := c.voters(t, 3, "", memberList{})
 			restartOwn(t, c)
 
 			loseVolume(t, form.ns, "etcd-2")
-			refused(t, form.ns, "etcd-2", 42, 2*time.Minute)
+			if message := refused(t, form.ns, "etcd-2", 42, 2*time.Minute); !strings.Contains(message, "--if-running=replace") {
+				t.Errorf("the termination message lacks the fix: %q", message)
+			}
 			awaitMinReady(t, form.ns)
 			applyOwn(t, form.ns, manual.service, form.boot, form.heal, ownQuickReplace)
 			deletePods(t, form.ns, "etcd-2") // Before Kubernetes 1.37, a rollout does not replace a pod that is not ready.
@@ -105,11 +108,13 @@ func TestOwnStatefulSet(t *testing.T) {
 	}
 
 	t.Run("two users", func(t *testing.T) {
+		t.Parallel()
 		c := bootOwn(t, "own-users", manual.service, edit(t, manual.flagsBoot, `runAsUser: 1001`, "runAsUser: 65532"))
 		restartOwn(t, c)
 	})
 
 	t.Run("root", func(t *testing.T) {
+		t.Parallel()
 		boot := edit(t, manual.boot, ` *runAsNonRoot.*\n`, "")
 		boot = edit(t, boot, `runAsUser: 1001`, "runAsUser: 0")
 		imageUser := podPatch("containers", container("etcd", "securityContext: null\n"))
@@ -155,7 +160,7 @@ func edit(t *testing.T, text, pattern, by string) string {
 func ownVolumes(t *testing.T) {
 	t.Helper()
 	dir, _ := work(t)
-	must(t, `for i in $(seq 12); do
+	must(t, `for i in $(seq 60); do
 mkdir -p -m 0755 %[1]s/pv/own-$i
 cat <<END
 ---
@@ -179,7 +184,7 @@ func applyOwn(t *testing.T, ns string, patches ...string) {
 	t.Helper()
 	plain := testdata(t, "own.yaml")
 	arguments := strings.Join(regexp.MustCompile(`(?m)^ *- --.*\n`).FindAllString(plain, -1), "")
-	// The variable that those arguments use moves with them.
+	// The variable that those arguments use is copied.
 	env := podPatch("initContainers", container("etcdinit", "env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]\n"))
 	applyPatched(t, ns, plain, strings.NewReplacer(otherArguments, arguments), append(patches, env))
 }
@@ -199,25 +204,51 @@ func testdata(t *testing.T, name string) string {
 // applyPatched applies a manifest with kustomize patches, into which the reader's own values are written.
 func applyPatched(t *testing.T, ns, manifest string, values *strings.Replacer, patches []string) {
 	t.Helper()
-	version := must(t, `sed -n 's/^appVersion: //p' deploy/helm/Chart.yaml`)
-	text := fmt.Sprintf("namespace: %s\nresources: [own.yaml]\nimages: [{name: gcr.io/etcd-development/etcd, newTag: v%s}]\npatches:\n",
-		ns, version)
+	var adapted []string
 	for _, patch := range patches {
-		text += fmt.Sprintf("- patch: %q\n", values.Replace(patch))
+		// The node has too few CPUs for the requests that the page's limits imply.
+		patch = strings.ReplaceAll(patch, "resources: {limits:", "resources: {requests: {cpu: 20m}, limits:")
+		adapted = append(adapted, values.Replace(patch))
 	}
-	dir := kustomization(t, ns, text)
+	applyFiles(t, ns, inlinePatches(adapted...), map[string]string{"own.yaml": manifest})
+}
+
+// inlinePatches returns entries for the list "patches" of a kustomization.
+func inlinePatches(patches ...string) string {
+	var entries strings.Builder
+	for _, patch := range patches {
+		fmt.Fprintf(&entries, "- patch: %q\n", patch)
+	}
+	return entries.String()
+}
+
+// applyFiles applies own.yaml, which is one of the files, with these entries of the list "patches".
+func applyFiles(t *testing.T, ns, entries string, files map[string]string) {
+	t.Helper()
+	version := must(t, `sed -n 's/^appVersion: //p' deploy/helm/Chart.yaml`)
+	head := fmt.Sprintf("namespace: %s\nresources: [own.yaml]\nimages: [{name: gcr.io/etcd-development/etcd, newTag: v%s}]\npatches:\n",
+		ns, version)
+	dir := kustomization(t, ns, head+entries)
 	_, source := work(t)
-	if err := os.WriteFile(filepath.Join(source, dir, "own.yaml"), []byte(manifest), 0o600); err != nil {
-		t.Fatal(err)
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(source, dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	must(t, "kubectl apply -k %s", dir)
+}
+
+// unrestrictedNamespace is like namespace, but accepts any pod.
+func unrestrictedNamespace(t *testing.T, ns string) {
+	t.Helper()
+	must(t, `kubectl create namespace %[1]s && kubectl label namespace %[1]s etcdinit-e2e=yes`, ns)
+	forget(t, ns)
 }
 
 // bootOwn starts a new cluster, checks that its members come from the SRV records, and writes some keys.
 func bootOwn(t *testing.T, ns string, patches ...string) *client {
 	t.Helper()
-	must(t, `kubectl create namespace %[1]s && kubectl label namespace %[1]s etcdinit-e2e=yes`, ns)
-	forget(t, ns)
+	unrestrictedNamespace(t, ns)
 	applyOwn(t, ns, patches...)
 	// The readiness probe also shows that --listen-metrics-urls has reached etcd.
 	allReady(t, ns, 3, 3*time.Minute)

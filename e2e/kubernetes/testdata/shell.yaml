@@ -1,4 +1,4 @@
-# A cluster that runs without etcdinit: a shell wrapper, a static list of short names, a Guaranteed pod for
+# A cluster that runs without etcdinit: a shell wrapper, a static list of short names, a pod for
 # Pod Security "restricted" under a quota, and a volume at /var/run/etcd in an image where /var/run is a link.
 apiVersion: v1
 kind: ResourceQuota
@@ -39,7 +39,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: etcd}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: etcd}
+      labels: {app.kubernetes.io/name: etcd, app.kubernetes.io/instance: etcd}
     spec:
       securityContext: {fsGroup: 1001}
       containers:
@@ -52,8 +52,8 @@ spec:
           capabilities: {drop: [ALL]}
           seccompProfile: {type: RuntimeDefault}
         resources:
-          requests: {cpu: 250m, memory: 512Mi}
-          limits: {cpu: 250m, memory: 512Mi}
+          requests: {memory: 128Mi}
+          limits: {memory: 512Mi}
         command:
         - /bin/sh
         - -c
