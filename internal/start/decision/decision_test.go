@@ -689,8 +689,8 @@ const (
 
 func markdown() string {
 	var b strings.Builder
-	b.WriteString("| # | data dir | peers | outcome | exit status |\n|--|--|--|--|--|\n")
-	for i, r := range NewTable() {
+	b.WriteString("| rule | data dir | peers | outcome | exit status |\n|--|--|--|--|--|\n")
+	for _, r := range NewTable() {
 		status := ""
 		switch r.Step {
 		case StepRefuse, StepRevoke, StepGiveUp:
@@ -713,7 +713,7 @@ func markdown() string {
 			StepAskPeers, StepAwaitDiscovery, StepStage, StepPoll, StepRemoveLearner, StepCopy:
 			status = "(continues)"
 		}
-		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", i+1, r.disk, r.peers, r.outcome, status)
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", r.Rule, r.disk, r.peers, r.outcome, status)
 	}
 	return b.String()
 }
@@ -737,5 +737,16 @@ func TestDecideTable(t *testing.T) {
 	}
 	if err := os.WriteFile(tableFile, []byte(before+tableBegin+markdown()+tableEnd+after), 0o644); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A rule in a log or report must lead to one row of the documented table.
+func TestRulesAreUnique(t *testing.T) {
+	seen := make(map[Rule]bool)
+	for _, r := range NewTable() {
+		if seen[r.Rule] {
+			t.Errorf("two rows have the rule %q", r.Rule)
+		}
+		seen[r.Rule] = true
 	}
 }
