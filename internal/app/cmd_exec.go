@@ -41,7 +41,7 @@ it is enough to put exec in front of an etcd that already runs.
 		mainFlags: []string{
 			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "data-dir",
 		},
-		heading:      headingDaily,
+		heading:      headingBoot,
 		logsJSON:     true,
 		wrapsCommand: true,
 	}

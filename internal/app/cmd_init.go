@@ -22,28 +22,21 @@ to start as that member. If the directory already holds this member's data, init
 keeps it and does not depend on DNS. It never deletes data.
 
    # the same on every node; etcd.yaml contains discovery-srv: example.org
-   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --log-format=console \
-     --config-out /run/etcd/etcd.yaml
+   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out /run/etcd/etcd.yaml
    etcd --config-file /run/etcd/etcd.yaml
 
-   # only print what it would do
-   etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
-
-   # systemd, ExecStartPre: etcd.service reads EnvironmentFile=-/run/etcdinit/env
-   etcdinit init --discovery-srv example.org --size 3 --env-file /run/etcdinit/env \
-     --data-dir /var/lib/etcd \
-     --listen-peer-urls http://0.0.0.0:2380 --listen-client-urls http://0.0.0.0:2379
-
-init accepts every flag of etcd, so you can copy etcd's arguments. --config-out
+Retry after exit statuses 30 to 34. --help-all lists every status.`,
+		details: `init accepts every flag of etcd, so you can copy etcd's arguments. --config-out
 passes them on, except --log-format and --discovery, which are init's own.
+
+With --if-running=refuse, an empty node joins a running cluster only if it was
+already added as a learner. join also adds it as a learner. replace also removes
+the member that has lost this disk.
 
 To join a running cluster, init connects to its client ports. It uses
 $ETCDINIT_CACERT, $ETCDINIT_CERT, $ETCDINIT_KEY and $ETCDINIT_USER (name:password),
 otherwise etcdctl's $ETCDCTL_* variables, otherwise etcd's own certificate. The
 password can also come from the file in $ETCDINIT_PASSWORD_FILE.
-
-With etcd's initial corruption check, the first boot of three members takes about
-14 s longer than with stock etcd. exec has no such delay.
 
 Exit statuses (retry after 30 to 34; for the others, fix the cause first):
    0   done
@@ -68,9 +61,9 @@ Exit statuses (retry after 30 to 34; for the others, fix the cause first):
 		run: func(c *cli.Context) error { return a.runInit(c, &o) },
 
 		mainFlags: []string{
-			"config-file", "size", "discovery", "if-running", "restore-snapshot", "timeout", "self-ip", "config-out", "env-file", "dry-run",
+			"config-file", "config-out", "size", "discovery-srv", "discovery", "self-ip", "etcd-version", "if-running", "timeout", "dry-run",
 		},
-		heading:            headingDaily,
+		heading:            headingBoot,
 		logsJSON:           true,
 		takesEtcdArguments: true,
 	}

@@ -76,6 +76,7 @@ from the cluster (its disk is unchanged).`,
 		mainFlags: []string{
 			"config-file", "wait", "stay", "endpoints", "no-verify", "password-file", "user", "timeout",
 		},
+		heading:   headingBoot,
 		hostFiles: settings.UnlessConfigured,
 		inherits:  slices.Concat(tlsSettings(), settings.Login(), []string{"endpoints"}),
 	}

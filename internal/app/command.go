@@ -3,6 +3,7 @@ package app
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -28,6 +29,8 @@ type command struct {
 	helpArgument bool
 	// mainFlags are the flags that --help shows, in this order. Without any, it shows all flags.
 	mainFlags []string
+	// details continues the description in --help-all and in the manual page.
+	details string
 	// flagHints has a hint for each flag that users expect, but that the command lacks.
 	flagHints map[string]string
 
@@ -63,6 +66,7 @@ type command struct {
 type heading string
 
 const (
+	headingBoot     heading = "boot"
 	headingDaily    heading = "daily"
 	headingDisaster heading = "disaster"
 	headingOther    heading = "other"
@@ -72,10 +76,10 @@ const (
 func (a *app) commands() []command {
 	return []command{
 		a.initCommand(),
+		a.execCommand(),
 		a.discoverCommand(),
 		a.inspectCommand(),
 		a.verifyCommand(),
-		a.execCommand(),
 		a.membersCommand(),
 		a.promoteCommand(),
 		a.authCommand(),
@@ -133,7 +137,7 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		Name:            cmd.name,
 		Usage:           cmd.usage,
 		ArgsUsage:       cmd.argsUsage,
-		Description:     cmd.description,
+		Description:     strings.TrimSuffix(cmd.description+"\n\n"+cmd.details, "\n\n"),
 		Flags:           slices.Concat(cmd.flags, logFlags("", "")),
 		BashComplete:    cmd.complete,
 		HideHelpCommand: !cmd.helpArgument,

@@ -49,8 +49,7 @@ func (o *discoveryOptions) flags(timeout time.Duration) []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "discovery", EnvVars: []string{"ETCDINIT_DISCOVERY"}, Category: groupFind, Destination: &o.source,
-			Usage: "source `URL`: srv://example.org, dns://etcd.example.org:2380, static:?peer=…, file:///etc/etcdinit/peers.yaml, " +
-				"https://example.org/peers.yaml, exec:NAME?key=value (default: srv:// of --discovery-srv)",
+			Usage: "source `URL` instead of --discovery-srv: srv://, dns://, static:, file://, https:// or exec:PLUGIN",
 		},
 		&cli.StringSliceFlag{
 			Name: "dns-server", EnvVars: []string{"ETCDINIT_DNS_SERVER"}, Category: groupFind, Destination: &o.dnsServers,

@@ -23,7 +23,7 @@ func (a *app) addHelp(c *cli.Command, cmd command) {
 			return run(ctx)
 		}
 		var text strings.Builder
-		text.WriteString(helpHead(c, cmd.fullName))
+		text.WriteString(helpHead(cmd, c.Description))
 		for _, category := range categories(flags) {
 			text.WriteString("\n" + category.name + "\n" + flagTable(category.flags))
 		}
@@ -43,13 +43,13 @@ func (a *app) addHelp(c *cli.Command, cmd command) {
 			short = append(short, f)
 		}
 	}
-	c.CustomHelpTemplate = quoted(helpHead(c, cmd.fullName) + "\nFLAGS:\n" + flagTable(append(short, every)))
+	c.CustomHelpTemplate = quoted(helpHead(cmd, cmd.description) + "\nFLAGS:\n" + flagTable(append(short, every)))
 }
 
 // helpHead is the text above the flags.
-func helpHead(c *cli.Command, name string) string {
-	head := fmt.Sprintf("NAME:\n   etcdinit %s - %s\n\nUSAGE:\n   etcdinit %s\n\nDESCRIPTION:\n   %s\n", name, c.Usage,
-		strings.TrimSpace(name+" [flags] "+c.ArgsUsage), strings.ReplaceAll(c.Description, "\n", "\n   "))
+func helpHead(cmd command, description string) string {
+	head := fmt.Sprintf("NAME:\n   etcdinit %s - %s\n\nUSAGE:\n   etcdinit %s\n\nDESCRIPTION:\n   %s\n", cmd.fullName, cmd.usage,
+		strings.TrimSpace(cmd.fullName+" [flags] "+cmd.argsUsage), strings.ReplaceAll(description, "\n", "\n   "))
 	return strings.ReplaceAll(head, "\n   \n", "\n\n")
 }
 

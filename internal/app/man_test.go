@@ -40,7 +40,7 @@ func TestMan(t *testing.T) {
 	if err != nil || errs.String() != "" {
 		t.Errorf("man: %v\n%s", err, &errs)
 	}
-	if want := "etcdinit init --discovery-srv example.org --size 3 --env-file /run/etcdinit/env"; !strings.Contains(string(out), want) {
+	if want := "etcdinit init --config-file /etc/etcd/etcd.yaml --size 3 --config-out"; !strings.Contains(string(out), want) {
 		t.Errorf("the page does not show %q", want)
 	}
 }
