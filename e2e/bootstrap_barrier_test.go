@@ -72,8 +72,8 @@ func wantAll(t *testing.T, what, text string, words ...string) {
 	}
 }
 
-// firstMark is the mark of a seed of 88a05fe that is not released.
-const firstMark = "member/etcdinit-pending"
+// format1Marker is the pending marker of a seed of format 1.
+const format1Marker = "member/etcdinit-pending"
 
 func output(r lab.Result) string { return r.Stdout + r.Stderr }
 
@@ -625,10 +625,10 @@ func TestBarrierCommittedStays(t *testing.T) {
 	c.isCluster(id)
 }
 
-// TestFirstEditionSeed: a seed of 88a05fe that was never released has no roster. It
+// TestFormat1Seed: a seed of format 1 that was never released has no roster. It
 // is released if an etcd of its own cluster waits for it, and the commands of the refusal lead
 // to a new bootstrap.
-func TestFirstEditionSeed(t *testing.T) {
+func TestFormat1Seed(t *testing.T) {
 	seeds := func(t *testing.T) *cluster {
 		t.Helper()
 		t.Parallel()
@@ -636,7 +636,7 @@ func TestFirstEditionSeed(t *testing.T) {
 		c.Each(c.hosts, func(h *lab.Host) {
 			h.MustRun(etcdinit, c.barrierArgs("--bootstrap-quorum", "none")...)
 			h.Wipe("data/member/etcdinit-seed.json")
-			h.Write("data/"+firstMark, "")
+			h.Write("data/"+format1Marker, "")
 		})
 		return c
 	}
@@ -654,7 +654,7 @@ func TestFirstEditionSeed(t *testing.T) {
 		id := c.clusterID()
 		refused(c, c.hosts[0], "m2, m3: unreachable")
 		for _, h := range c.hosts[1:] {
-			h.Wipe("data/" + firstMark)
+			h.Wipe("data/" + format1Marker)
 			h.Etcd("3.6", "--config-file", "run.yaml")
 		}
 		c.Healthy(c.hosts[1:]...)

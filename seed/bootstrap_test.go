@@ -430,9 +430,9 @@ func TestMarkerIsNamedAfterCluster(t *testing.T) {
 			remove(t, filepath.Join(p.DataDir, "member", "wal"))
 			remove(t, filepath.Join(p.DataDir, "member", "snap"))
 		}, seed.Broken, "an earlier use"},
-		{"of the first edition", func(t *testing.T, p *seed.Plan) {
+		{"of format 1", func(t *testing.T, p *seed.Plan) {
 			t.Helper()
-			firstEdition(t, trio(p.DataDir, "m1"))
+			seedFormat1(t, trio(p.DataDir, "m1"))
 		}, seed.Valid, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -449,8 +449,8 @@ func TestMarkerIsNamedAfterCluster(t *testing.T) {
 	}
 }
 
-// firstEdition makes the pending seed that the first edition made.
-func firstEdition(t *testing.T, spec seed.Spec) {
+// seedFormat1 makes a pending seed of format 1.
+func seedFormat1(t *testing.T, spec seed.Spec) {
 	t.Helper()
 	remove(t, filepath.Join(spec.DataDir, "member"))
 	mustApply(t, spec)

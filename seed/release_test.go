@@ -47,10 +47,10 @@ func TestRelease(t *testing.T) {
 	})
 }
 
-// TestReleaseFirstEdition: a seed without a record.
-func TestReleaseFirstEdition(t *testing.T) {
+// TestReleaseFormat1 releases a seed without metadata.
+func TestReleaseFormat1(t *testing.T) {
 	spec := trio(t.TempDir(), "m1")
-	firstEdition(t, spec)
+	seedFormat1(t, spec)
 	st := mustInspect(t, spec)
 	if err := seed.Release(st); err != nil {
 		t.Fatal(err)

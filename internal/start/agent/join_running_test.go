@@ -537,10 +537,10 @@ func TestDryRun(t *testing.T) {
 		res, err := dry(t, nodes[0])
 		want(t, res, err, WouldKeep, "already initialised as m1")
 	})
-	t.Run("first edition", func(t *testing.T) {
+	t.Run("a seed of format 1", func(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 3).node(t, "m1")
-		n.first(t)
+		n.seedFormat1(t)
 		res, err := dry(t, n)
 		want(t, res, err, WouldWait, "m2, m3: unreachable")
 	})

@@ -308,8 +308,8 @@ func TestEtcdHasRun(t *testing.T) {
 	}
 }
 
-// first turns an empty directory into a pending seed of 88a05fe.
-func (n *node) first(t *testing.T) {
+// seedFormat1 turns an empty directory into a pending seed of format 1.
+func (n *node) seedFormat1(t *testing.T) {
 	t.Helper()
 	if err := n.plan(t).Apply(t.Context(), zap.NewNop()); err != nil {
 		t.Fatal(err)
@@ -323,17 +323,17 @@ func (n *node) first(t *testing.T) {
 	}
 }
 
-// TestFirstEdition: a pending seed of 88a05fe is released only by an etcd of its own
+// TestFormat1Seed: a pending seed of format 1 is released only by an etcd of its own
 // cluster.
-func TestFirstEdition(t *testing.T) {
+func TestFormat1Seed(t *testing.T) {
 	t.Parallel()
 	begin := func(t *testing.T) (n *node, cluster string) {
 		t.Helper()
 		n = newLab(t, 3).node(t, "m1")
-		n.first(t)
+		n.seedFormat1(t)
 		s := n.state(t)
 		if !s.Pending || s.Record != nil {
-			t.Fatalf("not a seed of the first edition: %+v", s)
+			t.Fatalf("not a seed of format 1: %+v", s)
 		}
 		return n, s.ClusterID.String()
 	}

@@ -948,7 +948,7 @@ func TestUnexpectedResponses(t *testing.T) {
 		{"a web server", ok("<html>hello</html>"), Unknown, "not an agent's JSON"},
 		{"a newer agent", ok(`{"format":9}`), Unknown, "same version"},
 		{
-			"an agent of the first edition", ok(`{"format":1,"digest":"d","clusterID":"c1","memberID":"a1","nonce":"n","state":"committed"}`),
+			"an agent of format 1", ok(`{"format":1,"digest":"d","clusterID":"c1","memberID":"a1","nonce":"n","state":"committed"}`),
 			Unknown, "same version",
 		},
 		{"a flood", ok(strings.Repeat("x", 2*maxAnswer)), Unknown, "more than"},

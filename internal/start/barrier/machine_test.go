@@ -446,8 +446,8 @@ func TestLeftOut(t *testing.T) {
 	}
 }
 
-// TestFirstEdition: a seed without a roster has its cluster's ID, and no peer is committed to it.
-func TestFirstEdition(t *testing.T) {
+// TestFormat1Seed: a seed without a roster has its cluster's ID, and no peer is committed to it.
+func TestFormat1Seed(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
 	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].Committed || v.ClusterID != "c1" {

@@ -123,7 +123,7 @@ func TestListener(t *testing.T) {
 		{"raft probing", http.MethodGet, "/raft/probing", 404},
 		{"members", http.MethodGet, "/members", 404},
 		{"version", http.MethodGet, "/version", 404},
-		{"the first edition's state", http.MethodGet, "/etcdinit/v1/state", 404},
+		{"the state of format 1", http.MethodGet, "/etcdinit/v1/state", 404},
 		{"up and down", http.MethodGet, "/x/../etcdinit/v2/state", 404},
 		{"options", http.MethodOptions, "/raft", 404},
 		{"connect-like", http.MethodPut, "/", 404},

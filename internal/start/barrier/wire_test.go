@@ -69,7 +69,7 @@ func TestParse(t *testing.T) {
 		{"html", "<html>", "not an agent's JSON"},
 		{"half", good[:40], "not an agent's JSON"},
 		{"another object", `{"health":"true"}`, "format 0"},
-		{"the first edition", strings.Replace(good, `"format":2`, `"format":1`, 1), "format 1"},
+		{"format 1", strings.Replace(good, `"format":2`, `"format":1`, 1), "format 1"},
 		{"a newer format", strings.Replace(good, `"format":2`, `"format":3,"state":7`, 1), "format 3"},
 		{"a state of the future", strings.Replace(good, "waiting", "dancing", 1), "state"},
 		{"no state", strings.Replace(good, `"state":"waiting",`, "", 1), "state"},

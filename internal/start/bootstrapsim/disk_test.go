@@ -34,7 +34,7 @@ type simDisk struct {
 	walID   roster.DiskID
 	walLife int8
 	gen     int8         // number of the seed on this volume
-	first   bool         // of 88a05fe: without a roster
+	format1 bool         // the seed has no roster
 	token   bool         // only for a mutant: the disk ID is still there beside the seed
 	soft    bool         // the last step is not durable
 	aside   [2]asideSeed // taken back by withdraw, but still there
@@ -144,7 +144,7 @@ func (w *world) meansOf(h *simHost, released bool) decision.Disk {
 		return decision.DiskUsedWhilePending
 	case w.token && w.lives[d.life-1].plan != h.view:
 		return decision.DiskOtherToken
-	case d.first:
+	case d.format1:
 		return decision.DiskPendingNoRoster
 	}
 	return decision.DiskPending

@@ -492,7 +492,7 @@ func hashRun(out []byte, r *simRun) []byte {
 
 func hashDisk(out []byte, d *simDisk) []byte {
 	out = append(append(append(out, byte(d.stage), byte(d.life), byte(d.walLife), byte(d.gen), byte(d.made)), d.id...), d.walID...)
-	out = append(out, simtest.Bit(d.first), simtest.Bit(d.token), simtest.Bit(d.soft), simtest.Bit(d.ran), byte(d.term), byte(d.vote),
+	out = append(out, simtest.Bit(d.format1), simtest.Bit(d.token), simtest.Bit(d.soft), simtest.Bit(d.ran), byte(d.term), byte(d.vote),
 		byte(d.logLen), byte(d.pub), byte(d.departed), byte(d.old), byte(d.here), simtest.Bit(d.settled))
 	for _, s := range d.aside {
 		out = append(out, byte(s.life), byte(s.gen), simtest.Bit(s.marked))

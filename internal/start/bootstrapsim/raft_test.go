@@ -26,7 +26,7 @@ func (w *world) startEtcd(i int8) error {
 	}
 	l := &w.lives[d.life-1]
 	if l.roster == nil {
-		return nil // 88a05fe's
+		return nil // A seed of format 1 has no roster.
 	}
 	here := int16(h.at+1)<<8 | int16(d.gen)
 	if on := l.ranOn[h.member]; !w.rules.stock && on != 0 && on != here && l.forked&(1<<h.member) == 0 {

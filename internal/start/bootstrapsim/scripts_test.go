@@ -468,14 +468,14 @@ func withoutSettings(s *script) {
 	}
 }
 
-// firstEdition: a pending seed without a roster gives no answers, and is released by an etcd
+// format1Seed: a pending seed without a roster gives no answers, and is released by an etcd
 // of its own cluster that lists it as not started.
-func firstEdition(s *script) {
+func format1Seed(s *script) {
 	s.world(shape{plans: trio, hosts: []int8{0, 1, 2}, minor: 2})
 	s.w.lives[0] = simLife{cluster: "c0ffee"}
 	s.w.nLives = 1
 	for i := range int8(3) {
-		s.w.vols[i] = simDisk{stage: sBound, first: true, life: 1, walLife: 1, term: 1}
+		s.w.vols[i] = simDisk{stage: sBound, format1: true, life: 1, walLife: 1, term: 1}
 	}
 	s.boot(0, 1).rounds(3, 0, 1).stages(sBound, 0, 1)
 	s.do(move{mHand, 2, 0}).round(0).stages(sBound, 0).tick(1).round(0).stages(sFree, 0).by(0, decision.RuleListedAsUnstarted)
@@ -853,7 +853,7 @@ func scripts() []namedScript {
 		{"--without differs", withoutDiffers},
 		{"--without is the same", withoutSame},
 		{"--without is wrong", withoutSettings},
-		{"a seed of the first edition", firstEdition},
+		{"a seed of format 1", format1Seed},
 		{"a dead roster is withdrawn", deadRoster},
 		{"no proof, no withdrawal", noProof},
 		{"moved aside, and not taken back", movedNotWithdrawn},

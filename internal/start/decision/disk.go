@@ -8,7 +8,7 @@ const (
 	DiskEmpty            Disk = iota // no data of etcd, and no disk ID
 	DiskPrepared                     // a disk ID and nothing more
 	DiskPending                      // a seed that is committed to a roster and not released; no etcd has run on it
-	DiskPendingNoRoster              // a pending seed in the older format, which has no roster
+	DiskPendingNoRoster              // a pending seed of format 1, which has no roster
 	DiskJoining                      // the pending seed of a member that a running cluster has added; no etcd has run on it
 	DiskReleased                     // a seed that this run has released
 	DiskUsedWhilePending             // a pending seed, but an etcd has run on it

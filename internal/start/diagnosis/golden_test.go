@@ -377,7 +377,7 @@ func diskSituations() []situation {
 		pending("a pending seed and other records", func(f *Facts) {
 			f.Drift.Added = []seed.Member{{Name: "d", PeerURLs: []string{"http://d:2380"}}}
 		}),
-		pending("a seed of the first edition", func(f *Facts) { f.Disk = decision.DiskPendingNoRoster }),
+		pending("a seed of format 1", func(f *Facts) { f.Disk = decision.DiskPendingNoRoster }),
 		foreign("another member's volume", seed.Member{Name: "b", PeerURLs: []string{"http://b.example.org:2380"}}),
 		foreign("another URL", seed.Member{Name: "a", PeerURLs: []string{"http://a.example.com:2380"}}),
 	}
