@@ -577,7 +577,7 @@ func TestLevels(t *testing.T) {
 		in   peerState
 		want int
 	}{
-		{"silent", peerState{}, 0},
+		{"unreachable", peerState{}, 0},
 		{"garbage", peerState{lastProbe: ProbeResult{Kind: Garbage}}, 0},
 		{"waiting", agent(Waiting), 1},
 		{"prepared", agent(Prepared), 2},
@@ -585,7 +585,7 @@ func TestLevels(t *testing.T) {
 		{"committed", agent(Committed), 4},
 		{"released", agent(Released), 5},
 		{"an etcd", peerState{lastProbe: ProbeResult{Kind: Etcd}}, 5},
-		{"bound, and silent now", peerState{committed: true}, 5},
+		{"committed, and unreachable now", peerState{committed: true}, 5},
 		{"left out", peerState{member: Member{Name: "gone"}}, 5},
 	} {
 		if got := b.peerLevel(&tt.in); got != tt.want {

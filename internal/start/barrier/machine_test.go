@@ -101,7 +101,7 @@ func TestStatus(t *testing.T) {
 		s    ProbeResult
 		want PeerStatus
 	}{
-		{"silence", unreachable("b1"), Unreachable},
+		{"no answer", unreachable("b1"), Unreachable},
 		{"garbage", ProbeResult{Peer: "b1", Kind: Garbage}, Unknown},
 		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
 		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
@@ -198,12 +198,12 @@ func TestProposal(t *testing.T) {
 	}{
 		{"all prepared", nil, b, c, proposed("me", "nb", "nc")},
 		{"one waits", nil, b, agentAt("c2", "nc", Waiting), nil},
-		{"one is silent", nil, b, unreachable("c2"), nil},
+		{"one is unreachable", nil, b, unreachable("c2"), nil},
 		{"one is released", nil, b, agentAt("c2", "nc", Released), nil},
 		{"one has another plan", nil, b, withDigest(c, "x"), nil},
-		{"one is bound", nil, b, agentAt("c2", "nc", Committed), proposed("me", "nb", "nc")},
+		{"one is committed", nil, b, agentAt("c2", "nc", Committed), proposed("me", "nb", "nc")},
 		{"an unknown etcd", nil, b, etcdAt("c2", "c9"), nil},
-		{"an etcd of the roster that a peer is bound to", nil, agentAt("b1", "nb", Committed), etcdAt("c2", mine()), proposed("me", "nb", "")},
+		{"an etcd of a committed peer's roster", nil, agentAt("b1", "nb", Committed), etcdAt("c2", mine()), proposed("me", "nb", "")},
 		{"one left out", []string{"c"}, b, unreachable("c2"), proposed("me", "nb", "")[:2]},
 		{"one left out that answers", []string{"c"}, b, c, proposed("me", "nb", "")[:2]},
 	} {
@@ -239,9 +239,9 @@ func TestAgreed(t *testing.T) {
 		{"no proposal yet", agentAt("b1", "nb", Prepared), false},
 		{"another run of mine", proposing(agentAt("b1", "nb", Prepared), proposed("other", "nb", "nc")), false},
 		{"another run of c", proposing(agentAt("b1", "nb", Prepared), proposed("me", "nb", "x")), false},
-		{"one seat less", proposing(agentAt("b1", "nb", Prepared), all[:2]), false},
-		{"bound to it", agentAt("b1", "nb", Committed), true},
-		{"bound to another", committedTo(agentAt("b1", "nb", Committed), abc(diskX, diskB, diskC)), false},
+		{"one entry less", proposing(agentAt("b1", "nb", Prepared), all[:2]), false},
+		{"committed to it", agentAt("b1", "nb", Committed), true},
+		{"committed to another", committedTo(agentAt("b1", "nb", Committed), abc(diskX, diskB, diskC)), false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := NewMachine(start(Prepared)).Observe(round(tt.b, c), 0).View()
@@ -304,7 +304,7 @@ func TestCommitted(t *testing.T) {
 		{"committed", []ProbeResult{c}, true},
 		{"released", []ProbeResult{r}, true},
 		{"committed to another roster", []ProbeResult{committedTo(c, abc(diskA, diskX, diskC))}, false},
-		{"committed, then silent", []ProbeResult{c, unreachable("b1")}, true},
+		{"committed, then unreachable", []ProbeResult{c, unreachable("b1")}, true},
 		{"committed, then another disk", []ProbeResult{c, agentAt("b1", "2", Waiting)}, true},
 		{"committed, then another plan", []ProbeResult{c, withDigest(c, "x")}, true},
 		{"committed, then etcd", []ProbeResult{c, etcdAt("b1", mine())}, true},

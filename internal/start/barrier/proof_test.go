@@ -70,36 +70,36 @@ func TestProof(t *testing.T) {
 		missing string
 	}{
 		{
-			"two looks at enough",
+			"two checks find enough disks",
 			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}},
 			time.Second, true,
 			"",
 		},
-		{"one look", []peers{{"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
+		{"one check", []peers{{"b": pending(run1), "c": pending(run1)}}, time.Second, false, ""},
 		{
-			"two looks at once",
+			"two checks at once",
 			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": pending(run1)}},
 			time.Second - 1,
 			false, "",
 		},
 		{
-			"too few",
+			"too few disks",
 			[]peers{{"b": pending(run1)}, {"b": pending(run1)}},
 			time.Second, false,
 			"only 2 of its disks answer as pending or withdrawn, 3 are needed",
 		},
 		{
-			"one is silent",
+			"one is unreachable",
 			[]peers{{"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}, {"b": pending(run1), "c": pending(run1), "d": is(Unreachable)}},
 			time.Second, false, "d is silent",
 		},
 		{
-			"one is silent in between",
+			"one is unreachable in between",
 			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run1), "c": is(Unreachable)}, {"b": pending(run1), "c": pending(run1)}},
 			time.Second, false, "",
 		},
 		{
-			"one is silent now",
+			"one is unreachable now",
 			[]peers{
 				{"b": pending(run1), "c": pending(run1)},
 				{"b": pending(run1), "c": pending(run1)},
@@ -109,7 +109,7 @@ func TestProof(t *testing.T) {
 		},
 		{"another run", []peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}}, time.Second, false, ""},
 		{
-			"another run, and a third look",
+			"another run, and a third check",
 			[]peers{{"b": pending(run1), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}, {"b": pending(run2), "c": pending(run1)}},
 			time.Second, true, "",
 		},
@@ -130,7 +130,7 @@ func TestProof(t *testing.T) {
 			},
 			time.Second, false, "d is running",
 		},
-		{"bound to another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
+		{"one has another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
 		{
 			"withdrawn, and waits",
 			[]peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}},
@@ -212,20 +212,21 @@ func TestDiskReplaced(t *testing.T) {
 		peer.Member = m
 	}
 	for _, tt := range []struct {
+		name string
 		now  PeerStatus
 		disk roster.DiskID
 		want bool
 	}{
-		{Unreachable, "", false},
-		{IsPrepared, proofDisk("b"), false},
-		{IsCommitted, proofDisk("b"), false},
-		{IsPrepared, proofDisk("c"), true},
-		{IsWaiting, "", true},
+		{"the peer is unreachable", Unreachable, "", false},
+		{"the same disk is prepared", IsPrepared, proofDisk("b"), false},
+		{"the same disk is committed", IsCommitted, proofDisk("b"), false},
+		{"another disk is prepared", IsPrepared, proofDisk("c"), true},
+		{"the disk is empty", IsWaiting, "", true},
 	} {
 		peer.Status, peer.Last.Answer.Disk = tt.now, tt.disk
 		v.Peers = []PeerView{peer}
 		if got := DiskReplaced(v); got != tt.want {
-			t.Errorf("%s with disk %q: %t", tt.now, tt.disk, got)
+			t.Errorf("%s: got %t", tt.name, got)
 		}
 	}
 }

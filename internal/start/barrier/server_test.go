@@ -20,21 +20,21 @@ import (
 // bound before are free again.
 func TestListenFaults(t *testing.T) {
 	good := freeURLs(t, "http", 1)[0]
-	for _, tt := range []struct{ url, want string }{
-		{"https://127.0.0.1:0", "without a peer certificate"},
-		{"unix://etcd.sock", "only http and https"},
-		{"http://192.0.2.77:1", "192.0.2.77:1 is on no interface of this host yet"},
+	for _, tt := range []struct{ name, url, want string }{
+		{"TLS without a certificate", "https://127.0.0.1:0", "without a peer certificate"},
+		{"a Unix socket", "unix://etcd.sock", "only http and https"},
+		{"an address of another host", "http://192.0.2.77:1", "192.0.2.77:1 is on no interface of this host yet"},
 	} {
 		_, err := Open(t.Context(), Config{Start: Start{Plan: planAt([]string{good}, 0)}, Listen: []string{good, tt.url}, Log: logger(t)})
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %v, want %q", tt.url, err, tt.want)
+			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
 		}
 		closeIt(t, listenOn(t, strings.TrimPrefix(good, "http://")))
 	}
 }
 
-// TestTaken: which process has the listen address.
-func TestTaken(t *testing.T) {
+// TestListenAddressTaken: which process has the listen address.
+func TestListenAddressTaken(t *testing.T) {
 	start := func(url string) error {
 		_, err := Open(t.Context(),
 			Config{Start: Start{Plan: planAt([]string{url, "http://127.0.0.1:1"}, 0), State: Waiting}, Listen: []string{url}, Log: logger(t)})
@@ -124,7 +124,7 @@ func TestListener(t *testing.T) {
 		{"members", http.MethodGet, "/members", 404},
 		{"version", http.MethodGet, "/version", 404},
 		{"the state of format 1", http.MethodGet, "/etcdinit/v1/state", 404},
-		{"up and down", http.MethodGet, "/x/../etcdinit/v2/state", 404},
+		{"a path with dots", http.MethodGet, "/x/../etcdinit/v2/state", 404},
 		{"options", http.MethodOptions, "/raft", 404},
 		{"connect-like", http.MethodPut, "/", 404},
 	} {

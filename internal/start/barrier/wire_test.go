@@ -19,13 +19,14 @@ func TestRestoreField(t *testing.T) {
 	t.Parallel()
 	start := Start{Nonce: "n", State: Waiting, Plan: Plan{Digest: "d", Self: "a1"}}
 	for _, tt := range []struct {
+		name       string
 		sent, want Restore
 		valid      bool
 	}{
-		{Restore{}, Restore{}, true},
-		{Restore{Snapshot: "a.db", Bump: 7}, Restore{Snapshot: "a.db", Bump: 7}, true},
-		{Restore{Snapshot: "a\nb", Bump: 7}, Restore{Bump: 7}, true},
-		{Restore{Bump: MaxBump + 1}, Restore{Bump: MaxBump + 1}, false},
+		{"no restore", Restore{}, Restore{}, true},
+		{"a snapshot and a bump", Restore{Snapshot: "a.db", Bump: 7}, Restore{Snapshot: "a.db", Bump: 7}, true},
+		{"an unprintable name is left out", Restore{Snapshot: "a\nb", Bump: 7}, Restore{Bump: 7}, true},
+		{"the bump is too large", Restore{Bump: MaxBump + 1}, Restore{Bump: MaxBump + 1}, false},
 	} {
 		start.Restore = tt.sent
 		data, err := json.Marshal(NewMachine(start).Answer())
@@ -34,7 +35,7 @@ func TestRestoreField(t *testing.T) {
 		}
 		got, err := parseAnswer(data)
 		if got.Restore != tt.want || (err == nil) != tt.valid || strings.Contains(string(data), "restore") == (tt.want == Restore{}) {
-			t.Errorf("%s: %+v, %v", data, got.Restore, err)
+			t.Errorf("%s: %s: %+v, %v", tt.name, data, got.Restore, err)
 		}
 	}
 }
@@ -67,7 +68,7 @@ func TestParse(t *testing.T) {
 		{"an unknown field", strings.Replace(good, `"nonce"`, `"colour":"blue","nonce"`, 1), ""},
 		{"empty", "", "not an agent's JSON"},
 		{"html", "<html>", "not an agent's JSON"},
-		{"half", good[:40], "not an agent's JSON"},
+		{"truncated", good[:40], "not an agent's JSON"},
 		{"another object", `{"health":"true"}`, "format 0"},
 		{"format 1", strings.Replace(good, `"format":2`, `"format":1`, 1), "format 1"},
 		{"a newer format", strings.Replace(good, `"format":2`, `"format":3,"state":7`, 1), "format 3"},
@@ -87,7 +88,7 @@ func TestParse(t *testing.T) {
 		{"too long", strings.Repeat(" ", maxAnswer) + good, "more than"},
 		{"too many members", strings.Replace(good, `"members":[`, `"members":[`+strings.Repeat(`{"id":"a1"},`, 70), 1), "more than 64"},
 		{"too many left out", in(Waiting, func(a *Answer) { a.Without = many }), "more than 64"},
-		{"too many seats", in(Prepared, func(a *Answer) { a.Proposal = make([]ProposalEntry, 70) }), "more than 64"},
+		{"too many roster entries", in(Prepared, func(a *Answer) { a.Proposal = make([]ProposalEntry, 70) }), "more than 64"},
 		{"two answers", good + good, "not an agent's JSON"},
 		{"a disk ID while waiting", in(Waiting, func(a *Answer) { a.Disk = diskA }), "with disk ID"},
 		{"no disk ID when prepared", in(Prepared, func(a *Answer) { a.Disk = "" }), "with disk ID"},
@@ -100,8 +101,8 @@ func TestParse(t *testing.T) {
 		{"another cluster ID", in(Committed, func(a *Answer) { a.ClusterID = "c1" }), "not its roster's"},
 		{"no cluster ID", in(Released, func(a *Answer) { a.ClusterID = "" }), "not its roster's"},
 		{"a cluster ID of another plan", in(Released, func(a *Answer) { a.Digest = "e" }), "not its roster's"},
-		{"a seat without a member", in(Prepared, func(a *Answer) { a.Proposal[1].Member = "" }), "roster entry"},
-		{"a seat without a disk", in(Prepared, func(a *Answer) { a.Proposal[1].Disk = "x" }), "roster entry"},
+		{"an entry without a member", in(Prepared, func(a *Answer) { a.Proposal[1].Member = "" }), "roster entry"},
+		{"an entry without a disk", in(Prepared, func(a *Answer) { a.Proposal[1].Disk = "x" }), "roster entry"},
 		{"an escape in a run", in(Prepared, func(a *Answer) { a.Proposal[1].Nonce = "\x1b" }), "unprintable"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -50,25 +50,25 @@ func peerStates() []barrier.PeerView {
 	}
 	leftOut := func(v *barrier.PeerView) { v.LeftOut = true }
 	agreed := func(v *barrier.PeerView) { v.Agreed = true }
-	counted := func(v *barrier.PeerView) { v.OnPendingSeed = true }
-	bound := func(v *barrier.PeerView) { v.Committed = true }
-	firm := func(v *barrier.PeerView) { v.StableList = true }
+	onPendingSeed := func(v *barrier.PeerView) { v.OnPendingSeed = true }
+	committed := func(v *barrier.PeerView) { v.Committed = true }
+	stableList := func(v *barrier.PeerView) { v.StableList = true }
 	mine, near, far := rosterFrom("da", "db", "dc"), rosterFrom("da", "x", "dc"), rosterFrom("x", "db", "dc")
 	for now := barrier.Unreachable; now <= barrier.Removed; now++ {
 		with(now, far)
 		if !now.Etcd() {
 			with(now, far, leftOut)
 		}
-		with(now, far, bound)
+		with(now, far, committed)
 	}
 	with(barrier.IsPrepared, nil, agreed)
 	with(barrier.IsCommitted, mine, agreed)
-	with(barrier.IsCommitted, mine, bound)
+	with(barrier.IsCommitted, mine, committed)
 	with(barrier.IsReleased, mine)
-	with(barrier.IsReleased, mine, bound)
+	with(barrier.IsReleased, mine, committed)
 	with(barrier.IsReleased, near)
-	with(barrier.OtherCluster, nil, counted)
-	with(barrier.OtherCluster, nil, counted, agreed)
+	with(barrier.OtherCluster, nil, onPendingSeed)
+	with(barrier.OtherCluster, nil, onPendingSeed, agreed)
 	me := []string{myURL}
 	for _, members := range [][]barrier.Member{
 		{{ID: "91", PeerURLs: me, Learner: true}},
@@ -82,9 +82,9 @@ func peerStates() []barrier.PeerView {
 		v.Last.Members = []barrier.Member{{ID: "91", PeerURLs: me, Name: "a"}, {ID: "92"}, {ID: "93"}}
 		v.Last.ClusterID = stockClusterID(v.Last.Members)
 	})
-	with(barrier.Inconclusive, nil, firm)
-	with(barrier.Unstarted, nil, firm)
-	with(barrier.Started, nil, firm)
+	with(barrier.Inconclusive, nil, stableList)
+	with(barrier.Unstarted, nil, stableList)
+	with(barrier.Started, nil, stableList)
 	return out
 }
 
@@ -102,7 +102,7 @@ func policies() []policy {
 		{"without b", Policy{Without: []string{"b"}}},
 		{"without too many", Policy{Without: []string{"b", "c"}}},
 		{"without myself", Policy{Without: []string{"a"}}},
-		{"without a stranger", Policy{Without: []string{"x"}}},
+		{"without an unknown member", Policy{Without: []string{"x"}}},
 		{"join", Policy{IfRunning: Join}},
 		{"replace", Policy{IfRunning: Replace}},
 		{"existing, join", Policy{StateExisting: true, IfRunning: Join}},
@@ -115,8 +115,8 @@ func policies() []policy {
 
 // own is everything that can answer at my own URL.
 type own struct {
-	standing barrier.PeerStatus
-	twin     bool // bound to my roster
+	status    barrier.PeerStatus
+	committed bool // to my roster
 }
 
 func owns() (list []own) {
@@ -160,7 +160,7 @@ func expected(in *Input) (Step, exit.Status, Rule) {
 		return e.joining()
 	case DiskEmpty, DiskPrepared:
 	}
-	return e.unbound()
+	return e.emptyDisk()
 }
 
 type expectation struct {
@@ -308,7 +308,7 @@ func (e *expectation) pending() (Step, exit.Status, Rule) {
 	return e.wait(34, RulePendingWait)
 }
 
-func (e *expectation) unbound() (Step, exit.Status, Rule) {
+func (e *expectation) emptyDisk() (Step, exit.Status, Rule) {
 	in, v, hasID := e.in, &e.in.View, e.in.Disk == DiskPrepared
 	names := in.Policy.Without
 	minority := 2*len(names) < in.Members
@@ -401,12 +401,13 @@ type product struct {
 	policies  []policy
 	rosters   []roster.Roster
 	members   []int
-	running   []Running
+	running   []namedRunning
 	unmarked  []bool
 	restoring []bool
 
 	// at fills these in for each of some million inputs.
 	in    Input
+	name  string // of in.Running
 	plan  barrier.Plan
 	two   [2]barrier.PeerView
 	other roster.Roster
@@ -417,7 +418,7 @@ func wholeProduct() *product {
 	return &product{
 		peers: peerStates(), owns: owns(), policies: policies(),
 		rosters: []roster.Roster{nil, rosterFrom("da", "db", "dc"), rosterFrom("da", "db", ""), rosterFrom("da", "db", "db")},
-		members: []int{3, 1, 0}, running: []Running{{}}, unmarked: []bool{false}, restoring: []bool{false, true},
+		members: []int{3, 1, 0}, running: []namedRunning{{}}, unmarked: []bool{false}, restoring: []bool{false, true},
 	}
 }
 
@@ -433,7 +434,7 @@ func joinProduct() *product {
 	}
 	return &product{
 		peers: few, owns: []own{{barrier.ThisRun, false}, {barrier.Duplicate, false}, {barrier.OtherCluster, false}}, policies: policies(),
-		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runnings(), unmarked: []bool{false, false, false, true},
+		rosters: []roster.Roster{nil}, members: []int{3, 1, 0}, running: runningReports(), unmarked: []bool{false, false, false, true},
 		restoring: []bool{false, false, true},
 	}
 }
@@ -476,16 +477,18 @@ func (p *product) at(n int) *Input {
 	}
 	o := p.owns[digit(len(p.owns))]
 	in.Policy = p.policies[digit(len(p.policies))].Policy
-	in.View = barrier.View{Plan: p.plan, Disk: "da", Roster: p.rosters[digit(len(p.rosters))], Self: o.standing, Peers: p.two[:]}
+	in.View = barrier.View{Plan: p.plan, Disk: "da", Roster: p.rosters[digit(len(p.rosters))], Self: o.status, Peers: p.two[:]}
 	in.Members = p.members[digit(len(p.members))]
-	in.Running = p.running[digit(len(p.running))]
+	running := p.running[digit(len(p.running))]
+	in.Running = running.Running
+	p.name = running.name
 	in.NoVolumeMarker = p.unmarked[digit(len(p.unmarked))]
 	in.SnapshotUnread = p.restoring[digit(len(p.restoring))]
 	if in.Members < 3 {
 		in.View.Peers = nil
 	}
 	in.View.SelfLast.Answer.Roster = p.other
-	if o.twin {
+	if o.committed {
 		in.View.SelfLast.Answer.Roster = in.View.Roster
 	}
 	return in
@@ -500,7 +503,8 @@ func (p *product) wrongAt(rows []Row, n int, used map[Rule]int) string {
 	if got.Step == step && got.Status == status && got.Rule == rule {
 		return ""
 	}
-	return fmt.Sprintf("input %d, %+v:\ngot %v %d by %q, want %v %d by %q", n, in, got.Step, got.Status, got.Rule, step, status, rule)
+	return fmt.Sprintf("input %d %q, %+v:\ngot %v %d by %q, want %v %d by %q",
+		n, p.name, in, got.Step, got.Status, got.Rule, step, status, rule)
 }
 
 // some visits every stride'th input. If the stride has no common factor with the size, each
@@ -540,11 +544,11 @@ func TestDecideProduct(t *testing.T) {
 // noticed is the first input for which a table decides wrongly, searched in finer and finer
 // samples of both products. It is "" if the table is right for all of them.
 func noticed(rows []Row) string {
-	births, joins := wholeProduct(), joinProduct()
+	bootstraps, joins := wholeProduct(), joinProduct()
 	for _, part := range []struct {
 		of     *product
 		stride int
-	}{{joins, 100_003}, {births, 100_003}, {joins, 4999}, {births, 4999}, {joins, 499}, {joins, 53}, {births, 499}} {
+	}{{joins, 100_003}, {bootstraps, 100_003}, {joins, 4999}, {bootstraps, 4999}, {joins, 499}, {joins, 53}, {bootstraps, 499}} {
 		if wrong, _ := part.of.some(rows, 0, part.stride, make(map[Rule]int)); wrong != "" {
 			return wrong
 		}
@@ -641,26 +645,30 @@ func TestDecideAbout(t *testing.T) {
 		change func(b, c *barrier.PeerView)
 		want   []string
 	}{
-		{"silent", DiskEmpty, barrier.IsWaiting, barrier.Unreachable, nil, []string{"c"}},
+		{"unreachable", DiskEmpty, barrier.IsWaiting, barrier.Unreachable, nil, []string{"c"}},
 		{"another plan", DiskEmpty, barrier.OtherPlan, barrier.Unreachable, nil, []string{"b", "c"}},
 		{"left out", DiskEmpty, barrier.Unreachable, barrier.Unreachable, func(b, _ *barrier.PeerView) { b.LeftOut = true }, []string{"c"}},
 		{
 			"another proposal", DiskPrepared, barrier.IsPrepared, barrier.IsPrepared, func(b, _ *barrier.PeerView) { b.Agreed = true },
 			[]string{"c"},
 		},
-		{"runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
+		{"an etcd runs", DiskEmpty, barrier.OtherCluster, barrier.Unreachable, nil, []string{"b"}},
 		{
-			"runs, and is counted", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
+			"an etcd runs on a pending seed", DiskPrepared, barrier.OtherCluster, barrier.IsPrepared,
 			func(b, _ *barrier.PeerView) { b.OnPendingSeed, b.Agreed = true, true },
 			[]string{"c"},
 		},
 		{"released without me", DiskEmpty, barrier.IsReleased, barrier.IsWaiting, nil, []string{"b"}},
-		{"not bound", DiskPending, barrier.IsCommitted, barrier.IsCommitted, func(_, c *barrier.PeerView) { c.Committed = true }, []string{"b"}},
+		{
+			"committed to another roster", DiskPending, barrier.IsCommitted, barrier.IsCommitted,
+			func(_, c *barrier.PeerView) { c.Committed = true },
+			[]string{"b"},
+		},
 		{"another cluster", DiskPending, barrier.IsCommitted, barrier.OtherCluster, nil, []string{"c"}},
 		{"unstarted", DiskPending, barrier.Unstarted, barrier.Unstarted, func(b, _ *barrier.PeerView) { b.StableList = true }, []string{"b"}},
 		{"removed", DiskPending, barrier.Removed, barrier.Unreachable, nil, []string{"b"}},
-		{"replaced", DiskPending, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
-		{"contradicted", DiskReleased, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
+		{"a copy of this disk has run", DiskPending, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
+		{"a copy runs after the release", DiskReleased, barrier.Unreachable, barrier.Started, nil, []string{"c"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := barrier.PeerView{Member: plan.Members[1], Status: tt.b}

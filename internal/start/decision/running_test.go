@@ -5,54 +5,122 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 )
 
-// runnings is everything that a running cluster can say: each fact alone, and the pairs that
-// matter.
-func runnings() []Running {
-	list := []Running{
-		{},
-		{Polled: true, AccessDenied: true},
-		{Polled: true, Retryable: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true},
-		{Polled: true, SeveralClusters: true, OwnEntry: StartedVoter},
-		{LearnerAddedByHand: true},
-		{Polled: true, LearnerAddedByHand: true},
-		{Polled: true, LearnerAddedByHand: true, OwnEntry: StartedLearner},
-		{Polled: true, BehindSnapshot: true},
-		{Polled: true, BehindSnapshot: true, BlockedByDeadLearner: true},
-		{Polled: true, BlockedByDeadLearner: true},
-		{Polled: true, BlockedByDeadLearner: true, Retryable: true},
-		{Polled: true, BlockedByDeadLearner: true, OwnEntry: StartedVoter},
-		{Polled: true, UnknownMembers: true},
-		{Polled: true, UnknownMembers: true, UnknownMembersAreNew: true},
-		{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true},
-		{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true, OwnEntryAnswers: true},
-		{Polled: true, OwnEntry: StartedVoter, OwnEntryMatchesDisk: true, SeedReleased: true},
-		{Polled: true, WrongVersion: true},
-		{Polled: true, UnknownMembers: true, WrongVersion: true, OwnEntry: StartedVoter, TooFewVoters: true},
-		{Polled: true, OwnEntry: StartedVoter, TooFewVoters: true, OthersHealthy: true, GraceElapsed: true},
-		{Polled: true, OwnEntry: StartedVoter},
-		{Polled: true, OwnEntry: StartedVoter, GraceElapsed: true},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, OverLocalQuota: true},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, OverLocalQuota: true},
-		{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, OverLocalQuota: true},
-		{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, WrongVersion: true},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 4, OthersLost: 1},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 5, OthersLost: 1},
-		{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 6, OthersLost: 2},
-		{Polled: true, OwnVoterJustRemoved: true, Voters: 4, OthersLost: 1},
-		{Polled: true, OwnVoterJustRemoved: true, Voters: 3},
-		{Polled: true, Voters: 4, OthersLost: 1},
-		{Polled: true, OwnEntry: StartedLearner, OwnEntryAnswers: true},
-		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, MembersOnLocalhost: true, QuorumConnected: true},
-		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, ConnectTimedOut: true},
-		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, CanCopyDatabase: true},
-		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, CanCopyDatabase: true},
-		{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, ConnectTimedOut: true},
+// namedRunning is a report of a running cluster, with the situation that it stands for.
+type namedRunning struct {
+	name string
+	Running
+}
+
+// runningReports has each fact of a running cluster alone, and the combinations that matter.
+func runningReports() []namedRunning {
+	list := []namedRunning{
+		{"not polled yet", Running{}},
+		{"access is denied", Running{Polled: true, AccessDenied: true}},
+		{
+			"a new learner cannot poll",
+			Running{Polled: true, Retryable: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true},
+		},
+		{"several clusters answer", Running{Polled: true, SeveralClusters: true, OwnEntry: StartedVoter}},
+		{"added by hand, not polled yet", Running{LearnerAddedByHand: true}},
+		{"added by hand, and removed since", Running{Polled: true, LearnerAddedByHand: true}},
+		{"added by hand, and started since", Running{Polled: true, LearnerAddedByHand: true, OwnEntry: StartedLearner}},
+		{"the cluster is behind the snapshot", Running{Polled: true, BehindSnapshot: true}},
+		{"behind the snapshot, with a dead learner", Running{Polled: true, BehindSnapshot: true, BlockedByDeadLearner: true}},
+		{"a dead learner blocks the join", Running{Polled: true, BlockedByDeadLearner: true}},
+		{"a dead learner, and a refused change", Running{Polled: true, BlockedByDeadLearner: true, Retryable: true}},
+		{"a dead learner blocks a replacement", Running{Polled: true, BlockedByDeadLearner: true, OwnEntry: StartedVoter}},
+		{"discovery lacks members", Running{Polled: true, UnknownMembers: true}},
+		{"discovery lacks members that are new", Running{Polled: true, UnknownMembers: true, UnknownMembersAreNew: true}},
+		{
+			"the learner ran here and was killed",
+			Running{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true},
+		},
+		{
+			"the released learner runs elsewhere",
+			Running{Polled: true, OwnEntry: StartedLearner, OwnEntryMatchesDisk: true, SeedReleased: true, OwnEntryAnswers: true},
+		},
+		{
+			"the released learner was promoted",
+			Running{Polled: true, OwnEntry: StartedVoter, OwnEntryMatchesDisk: true, SeedReleased: true},
+		},
+		{"etcd has the wrong version", Running{Polled: true, WrongVersion: true}},
+		{
+			"three reasons to refuse at once",
+			Running{Polled: true, UnknownMembers: true, WrongVersion: true, OwnEntry: StartedVoter, TooFewVoters: true},
+		},
+		{
+			"a lost disk among two voters",
+			Running{Polled: true, OwnEntry: StartedVoter, TooFewVoters: true, OthersHealthy: true, GraceElapsed: true},
+		},
+		{"a lost disk beside unhealthy voters", Running{Polled: true, OwnEntry: StartedVoter}},
+		{"unhealthy voters after the grace period", Running{Polled: true, OwnEntry: StartedVoter, GraceElapsed: true}},
+		{"a lost disk within the grace period", Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true}},
+		{
+			"a lost disk after the grace period",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true},
+		},
+		{
+			"over the quota after the grace period",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, OverLocalQuota: true},
+		},
+		{
+			"over the quota within the grace period",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, OverLocalQuota: true},
+		},
+		{
+			"over the quota, and a refused change",
+			Running{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, OverLocalQuota: true},
+		},
+		{
+			"the wrong version, and a refused change",
+			Running{Polled: true, OwnEntry: UnstartedLearner, Retryable: true, WrongVersion: true},
+		},
+		{
+			"two of four disks are lost",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 4, OthersLost: 1},
+		},
+		{
+			"two of five disks are lost",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 5, OthersLost: 1},
+		},
+		{
+			"three of six disks are lost",
+			Running{Polled: true, OwnEntry: StartedVoter, OthersHealthy: true, GraceElapsed: true, Voters: 6, OthersLost: 2},
+		},
+		{
+			"just removed, and another lost voter is listed",
+			Running{Polled: true, OwnVoterJustRemoved: true, Voters: 4, OthersLost: 1},
+		},
+		{"just removed, and no other disk is lost", Running{Polled: true, OwnVoterJustRemoved: true, Voters: 3}},
+		{"not listed, and another disk is lost", Running{Polled: true, Voters: 4, OthersLost: 1}},
+		{"the learner runs on another host", Running{Polled: true, OwnEntry: StartedLearner, OwnEntryAnswers: true}},
+		{
+			"the members are on localhost",
+			Running{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, MembersOnLocalhost: true, QuorumConnected: true},
+		},
+		{
+			"a quorum connects at the timeout",
+			Running{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, ConnectTimedOut: true},
+		},
+		{
+			"a quorum has connected, and there is a donor",
+			Running{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, QuorumConnected: true, CanCopyDatabase: true},
+		},
+		{
+			"there is a donor, but no quorum has connected",
+			Running{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, CanCopyDatabase: true},
+		},
+		{
+			"no quorum connects in time",
+			Running{Polled: true, OwnEntry: UnstartedLearner, OwnEntryMatchesDisk: true, ConnectTimedOut: true},
+		},
 	}
-	for mine := NoEntry; mine <= StartedVoter; mine++ {
-		list = append(list, Running{Polled: true, OwnEntry: mine}, Running{Polled: true, OwnEntry: mine, OwnEntryMatchesDisk: true},
-			Running{Polled: true, OwnEntry: mine, OverLocalQuota: true})
+	for entry := NoEntry; entry <= StartedVoter; entry++ {
+		name := "this node is " + entry.String()
+		list = append(list,
+			namedRunning{name, Running{Polled: true, OwnEntry: entry}},
+			namedRunning{name + ", with the disk's ID", Running{Polled: true, OwnEntry: entry, OwnEntryMatchesDisk: true}},
+			namedRunning{name + ", over the quota", Running{Polled: true, OwnEntry: entry, OverLocalQuota: true}})
 	}
 	return list
 }
@@ -114,7 +182,7 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		case !r.GraceElapsed:
 			return e.wait(34, RuleGracePeriod)
 		}
-		return e.admit(RuleReplaceLostVoter)
+		return e.addLearner(RuleReplaceLostVoter)
 	case StartedLearner:
 		switch {
 		case r.OwnEntryAnswers:
@@ -122,9 +190,9 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 		case !join:
 			return StepRefuse, 42, RuleLearnerDiskLost
 		}
-		return e.admit(RuleReplaceLostLearner)
+		return e.addLearner(RuleReplaceLostLearner)
 	case UnstartedLearner:
-		return e.admit(RuleLearnerAddedByHand)
+		return e.addLearner(RuleLearnerAddedByHand)
 	case NoEntry, UnstartedVoter:
 	}
 	if !join && !r.LearnerAddedByHand {
@@ -133,10 +201,10 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 	if r.OwnVoterJustRemoved && r.OthersLost > 0 && !r.OverLocalQuota {
 		return e.wait(34, RuleOtherLostVoterFirst)
 	}
-	return e.admit(RuleAddLearner)
+	return e.addLearner(RuleAddLearner)
 }
 
-func (e *expectation) admit(rule Rule) (Step, exit.Status, Rule) {
+func (e *expectation) addLearner(rule Rule) (Step, exit.Status, Rule) {
 	if e.in.Running.OverLocalQuota {
 		return StepRefuse, 20, RuleOverLocalQuota
 	}

@@ -27,12 +27,12 @@ func TestSkipDefragWithoutRoom(t *testing.T) {
 		output         string // a line of the written file
 		warning        string
 	}{
-		{name: "room", line: key + ": 1", dbSize: small, output: key + ": 1"},
-		{name: "file", line: key + ": 1", dbSize: huge, output: key + ": 0", warning: "turned off"},
-		{name: "variable", variable: variable + "=100", dbSize: huge, output: variable + "=0", warning: "turned off"},
+		{name: "the volume has room", line: key + ": 1", dbSize: small, output: key + ": 1"},
+		{name: "set in the file", line: key + ": 1", dbSize: huge, output: key + ": 0", warning: "turned off"},
+		{name: "set by a variable", variable: variable + "=100", dbSize: huge, output: variable + "=0", warning: "turned off"},
 		{name: "turned off by the previous run", variable: variable + "=0", dbSize: huge, output: variable + "=0"},
 		{name: "no handoff", line: key + ": 1", noOutput: true, dbSize: huge, warning: "cannot turn"},
-		{name: "alias", line: key + ": &n 1\nmax-wals: *n", dbSize: huge, output: key + ": &n 1", warning: "cannot turn"},
+		{name: "set with a YAML anchor", line: key + ": &n 1\nmax-wals: *n", dbSize: huge, output: key + ": &n 1", warning: "cannot turn"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

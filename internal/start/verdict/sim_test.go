@@ -358,23 +358,23 @@ func TestMutants(t *testing.T) {
 		return Decide(d, append(slices.Clone(peers), slices.Repeat([]Peer{{Stored: true, Discovered: true}}, 10)...))
 	}
 	for _, m := range []struct {
-		row, scenario string
-		decide        decider
+		fault, scenario string
+		decide          decider
 	}{
-		{"1", "a clone", turn(Duplicate, Start)},
-		{"2", "a member was removed", turn(Removed, Start)},
-		{"3", "a seed is rolled back", turn(RolledBack, Start)},
-		{"4", "recovered disks beside old members", forget(func(d *Disk) { d.Predecessor = "" })},
-		{"4 after a restore", "restored node by node", forget(func(d *Disk) { d.JustRestored = false })},
-		{"5", "old disks return one by one", forget(func(d *Disk) { d.ReplacedBy = nil })},
-		{"6", "restored by hand on this node", noMajority},
-		{"7", "a member that records its removal boots first", forget(func(d *Disk) { d.Removed = false })},
-		{"8 for a lone member", "one stale member boots first", turn(Contested, Replaced)},
-		{"8", "a peer was restored by hand", turn(Contested, Replaced)},
-		{"9", "power cuts", turn(Start, Replaced)},
+		{"a duplicate starts", "a clone", turn(Duplicate, Start)},
+		{"a removed member starts", "a member was removed", turn(Removed, Start)},
+		{"a rolled-back seed starts", "a seed is rolled back", turn(RolledBack, Start)},
+		{"the predecessor is ignored", "recovered disks beside old members", forget(func(d *Disk) { d.Predecessor = "" })},
+		{"a restore is ignored", "restored node by node", forget(func(d *Disk) { d.JustRestored = false })},
+		{"earlier refusals are ignored", "old disks return one by one", forget(func(d *Disk) { d.ReplacedBy = nil })},
+		{"another cluster's majority is ignored", "restored by hand on this node", noMajority},
+		{"a stored removal is ignored", "a member that records its removal boots first", forget(func(d *Disk) { d.Removed = false })},
+		{"a lone member replaces a cluster", "one stale member boots first", turn(Contested, Replaced)},
+		{"a minority replaces a cluster", "a peer was restored by hand", turn(Contested, Replaced)},
+		{"every start is refused", "power cuts", turn(Start, Replaced)},
 	} {
 		if err := firstFailure(scenarios()[m.scenario], m.decide); err == nil {
-			t.Errorf("%q does not notice a broken row %s", m.scenario, m.row)
+			t.Errorf("%q does not notice that %s", m.scenario, m.fault)
 		}
 	}
 }
@@ -390,8 +390,8 @@ func TestUnrelatedCluster(t *testing.T) {
 	}
 }
 
-// TestSettled: a quorum of its own cluster ends the round, but only after the own URL has been asked.
-func TestSettled(t *testing.T) {
+// TestStartIsCertain: a quorum of its own cluster ends the round, but only after the own URL has been asked.
+func TestStartIsCertain(t *testing.T) {
 	w := newWorld(1, Decide)
 	d := w.nodes[0].disk
 	peers := []Peer{

@@ -2,7 +2,7 @@
 // stores and what its peers answer. It does no I/O. Only positive evidence prevents a start: a peer
 // that gives no usable answer is ignored.
 //
-// The first matching row decides. docs/design/restart.md explains the rows and their limits.
+// The first matching row decides. docs/design/restart.md has the reasons and the limits.
 //
 //	1  this member answers at its own URL                                Duplicate
 //	2  a peer reports it as removed, and no quorum still lists it        Removed
@@ -134,8 +134,8 @@ func StartIsCertain(d Disk, peers []Peer) bool {
 	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
 }
 
-// replacedBy applies rows 4 to 6 to the members of one other cluster. ours is the number of peers
-// that answer for this disk's cluster.
+// replacedBy reports whether one other cluster has taken the place of this one. ours is the number of
+// peers that answer for this disk's cluster.
 func (d Disk) replacedBy(rivals []Peer, ours int, peers []Peer) bool {
 	cluster := rivals[0].Answer.ClusterID
 	voters := count(peers, func(p Peer) bool { return p.Voter })
