@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,9 +20,7 @@ func freePort(t *testing.T) string {
 
 // TestDemo boots real clusters, from records to a written key.
 func TestDemo(t *testing.T) {
-	if runtime.GOOS == "darwin" {
-		t.Skip("macOS has one loopback address unless aliases are added")
-	}
+	freeport.NeedLoopbackRange(t)
 	for _, members := range []int{1, 3} {
 		t.Run(strconv.Itoa(members), func(t *testing.T) {
 			var out strings.Builder
@@ -58,9 +55,7 @@ func TestDemo(t *testing.T) {
 // TestStories: a lost disk is refused and replaced, a member joins, and a snapshot restores
 // the keys, on the same members.
 func TestStories(t *testing.T) {
-	if runtime.GOOS == "darwin" {
-		t.Skip("macOS has one loopback address unless aliases are added")
-	}
+	freeport.NeedLoopbackRange(t)
 	if testing.Short() || os.Getenv("ETCDINIT_SLOW") == "" {
 		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as the stage slow does")
 	}

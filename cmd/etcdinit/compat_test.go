@@ -19,12 +19,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // These tests use only the command line, and never the text of a message. The fixtures need
@@ -186,13 +189,14 @@ func compatHost(m rune) string { return fmt.Sprintf("127.0.88.%d", m-'a'+1) }
 // of the member IDs, so they cannot change.
 func reserveAddresses(t *testing.T) {
 	t.Helper()
+	freeport.NeedLoopbackRange(t)
 	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		lock, err := new(net.ListenConfig).Listen(t.Context(), "tcp", compatHost('a')+":21378")
 		if err == nil {
 			t.Cleanup(func() { _ = lock.Close() })
 			return
 		}
-		if time.Now().After(deadline) {
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
 			t.Fatal(err)
 		}
 	}

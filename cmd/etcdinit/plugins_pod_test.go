@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -63,9 +62,7 @@ func (c container) onNode(t *testing.T, node, file string) string {
 // TestPluginsReadmePod builds the plugin as plugins/README.md says, and runs the init containers of its
 // pod on three nodes. A node is a loopback address, and a directory for the volumes.
 func TestPluginsReadmePod(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("it needs several loopback addresses")
-	}
+	freeport.NeedLoopbackRange(t)
 	page := pagetest.Read(t, "../../plugins/README.md")
 	var p pod
 	if err := yaml.UnmarshalStrict([]byte(page.All("yaml pod")[0].Text), &p); err != nil {

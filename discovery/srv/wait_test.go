@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -182,11 +183,23 @@ func TestSameOnEveryNode(t *testing.T) {
 	}
 }
 
+// refusingAddr returns a UDP address on 127.0.0.1 that refuses queries. A connected socket holds the
+// port, and accepts packets only from its own peer.
+func refusingAddr(t *testing.T) netip.AddrPort {
+	t.Helper()
+	conn, err := net.Dial("udp", dnstest.New(t, "", dnstest.Faults{}).Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return netip.MustParseAddrPort(conn.LocalAddr().String())
+}
+
 // TestNobodyListens: the provider waits for a dead resolver and an empty resolv.conf, and
 // reports them at the deadline.
 func TestNobodyListens(t *testing.T) {
-	dead := dnstest.New(t, "", dnstest.Faults{NoTCP: true}).Addr()
-	dead = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.77"), dead.Port()) // the server is on 127.0.0.1 only
+	t.Parallel()
+	dead := refusingAddr(t)
 	tests := []struct {
 		name  string
 		env   discovery.Env
@@ -205,12 +218,13 @@ func TestNobodyListens(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			tt.env.Size = 3
 			p, err := discovery.Registry{"srv": srv.New}.Open("srv://example.com", tt.env)
 			if err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, err = discovery.Await(ctx, p, discovery.AwaitOptions{Env: tt.env})
 			var e *discovery.Error

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 func peersAt(addrs ...string) []discovery.Peer {
@@ -155,6 +156,7 @@ func listener(t *testing.T, addr string) net.Listener {
 // TestDeadAddresses: an address that drops packets does not delay the others.
 func TestDeadAddresses(t *testing.T) {
 	t.Parallel()
+	freeport.NeedLoopbackRange(t)
 	dead := netip.MustParseAddr("127.9.9.1")
 	port := clustertest.Blackhole(t, dead, 0)
 	at := func(ip string) string { return net.JoinHostPort(ip, strconv.Itoa(port)) }

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"strconv"
@@ -36,6 +35,7 @@ type node struct {
 // newNodes makes a cluster in a random subnet, so that tests can run at the same time.
 func newNodes(t *testing.T, size int) (nodes []*node) {
 	t.Helper()
+	freeport.NeedLoopbackRange(t)
 	x, y, port := byte(1+rand.N(250)), byte(rand.N(250)), freeport.Port(t)
 	members := make([]seed.Member, size)
 	for i := range members {
@@ -43,11 +43,6 @@ func newNodes(t *testing.T, size int) (nodes []*node) {
 		members[i] = seed.Member{Name: "m" + strconv.Itoa(i+1), PeerURLs: []string{"http://" + addr.String()}}
 		nodes = append(nodes, &node{name: members[i].Name, data: filepath.Join(t.TempDir(), "data"), addr: addr, members: members})
 	}
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", nodes[0].addr.Addr().String()+":0")
-	if err != nil {
-		t.Skipf("no addresses on loopback here: %v", err)
-	}
-	must(t, l.Close())
 	return nodes
 }
 

@@ -62,16 +62,10 @@ type lab struct {
 
 func newLab(t *testing.T, members int) *lab {
 	t.Helper()
+	freeport.NeedLoopbackRange(t)
 	l := &lab{addrs: make(map[string]string), views: make(map[string]map[string]string), fault: make(map[string]error)}
 	l.subnet = fmt.Sprintf("127.%d.%d.", 1+rand.N(250), rand.N(250))
 	l.port = freeport.Port(t)
-	held, err := new(net.ListenConfig).Listen(t.Context(), "tcp", l.ip(254)+":0")
-	if err != nil {
-		t.Skipf("no addresses on loopback here: %v", err)
-	}
-	if err := held.Close(); err != nil {
-		t.Fatal(err)
-	}
 	for i := range members {
 		name := "m" + strconv.Itoa(i+1)
 		l.names = append(l.names, name)

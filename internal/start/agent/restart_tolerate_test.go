@@ -109,10 +109,11 @@ func TestPanicHidesNoRefusal(t *testing.T) {
 
 func TestPanicStopsAnEmptyNode(t *testing.T) {
 	t.Parallel()
+	cfg := newLab(t, 1).node(t, "m1").config(t, lookupPanics)
 	defer func() {
 		if recover() == nil {
 			t.Error("the panic was swallowed")
 		}
 	}()
-	_, _ = Init(t.Context(), newLab(t, 1).node(t, "m1").config(t, lookupPanics), false)
+	_, _ = Init(t.Context(), cfg, false)
 }
