@@ -3,6 +3,7 @@ package etcdinit_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"os"
 	"os/exec"
@@ -17,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/etcdinit/etcdinit"
+	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
@@ -44,6 +46,18 @@ func newMembers(t *testing.T, names ...string) []*member {
 		members = append(members, m)
 	}
 	return members
+}
+
+// requireClientTLS makes the members serve only clients with a certificate.
+func requireClientTLS(t *testing.T, members []*member) {
+	t.Helper()
+	files := certtest.NewAuthority(t, "clients").Issue("etcd", certtest.Loopback())
+	security := fmt.Sprintf("client-transport-security: {cert-file: %q, key-file: %q, trusted-ca-file: %q, client-cert-auth: true}\n",
+		files.CertFile, files.KeyFile, files.CAFile)
+	for _, m := range members {
+		config := strings.Replace(readFile(t, m.cfg.ConfigFile), "listen-client-urls: http:", "listen-client-urls: https:", 1)
+		writeFile(t, m.cfg.ConfigFile, config+security)
+	}
 }
 
 func (m *member) dataDir() string { return strings.TrimSuffix(m.cfg.ConfigFile, ".yaml") }
@@ -126,6 +140,7 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 	wantNoLeak(t, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
 		goleak.IgnoreAnyFunction("net/http.(*conn).serve"), goleak.IgnoreAnyFunction("net/http.(*connReader).backgroundRead"))
 	members := newMembers(t, "a", "b", "c")
+	requireClientTLS(t, members)
 	a, b, c := members[0], members[1], members[2]
 	key := []byte("acknowledged")
 	startAll(t, etcdinit.Seeded, a, b, c)

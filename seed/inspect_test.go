@@ -153,6 +153,22 @@ func TestInspect(t *testing.T) {
 				remove(t, data+"/member/snap/db")
 			}, check: wantLost(false),
 		},
+		{
+			name: "only the metadata of a released seed", kind: seed.Broken, reason: []string{"belongs to a seed"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				remove(t, markOf(mustBear(t, trio(data, "m1"))))
+				remove(t, data+"/member/snap")
+				remove(t, data+"/member/wal")
+			}, check: wantLost(true),
+		},
+		{
+			name: "only the marker of a pending seed", kind: seed.Broken, reason: []string{"belongs to a seed"},
+			make: func(t *testing.T, data, _ string) {
+				t.Helper()
+				write(t, markOf(mustPlan(t, trio(data, "m1"))), "")
+			}, check: wantLost(true),
+		},
 		{name: "a bare database", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
 			t.Helper()
 			bareDB(t, data)

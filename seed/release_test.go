@@ -340,42 +340,48 @@ func TestUnfinished(t *testing.T) {
 		edit     func(t *testing.T, c *cut)
 		want     bool
 	}{
-		{"bound", false, func(_ *testing.T, c *cut) { c.member() }, full},
-		{"bound, damaged", false, func(t *testing.T, c *cut) {
+		{"committed", false, func(_ *testing.T, c *cut) { c.member() }, full},
+		{"committed, damaged", false, func(t *testing.T, c *cut) {
 			t.Helper()
 			c.member()
 			write(t, c.disk(c.DataDir)+"/member/snap/db", "x")
 		}, back},
-		{"bound, without its record", false, func(t *testing.T, c *cut) {
+		{"committed, without its record", false, func(t *testing.T, c *cut) {
 			t.Helper()
 			c.member()
 			remove(t, c.disk(c.DataDir)+"/"+recordPath)
 		}, back},
-		{"bound, of another disk", false, func(t *testing.T, c *cut) {
+		{"committed, of another disk", false, func(t *testing.T, c *cut) {
 			t.Helper()
 			other := trio(t.TempDir(), "m1")
 			mustBear(t, other)
 			remove(t, c.DataDir+"/member")
 			rename(t, other.DataDir+"/member", c.disk(c.DataDir)+"/member")
 		}, back},
-		{"bound, an empty skeleton in its place", false, func(t *testing.T, c *cut) {
+		{"committed, an empty skeleton in its place", false, func(t *testing.T, c *cut) {
 			t.Helper()
 			c.member()
 			if err := os.MkdirAll(c.DataDir+"/member/wal", 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}, full},
-		{"both bound", true, func(_ *testing.T, c *cut) { c.member(); c.log() }, full},
-		{"the database bound", true, func(t *testing.T, c *cut) { t.Helper(); c.member(); remove(t, c.WALDir+"/"+firstSegment) }, back},
-		{"the log bound", true, func(t *testing.T, c *cut) { t.Helper(); c.log(); remove(t, c.DataDir+"/member") }, back},
-		{"the database settled, the log bound", true, func(_ *testing.T, c *cut) { c.log() }, full},
+		{"committed, an unused database in its place", false, func(t *testing.T, c *cut) {
+			t.Helper()
+			c.member()
+			bareDB(t, c.DataDir)
+			c.wantAside = []string{c.DataDir + "/etcdinit-unused-member-1"}
+		}, full},
+		{"both committed", true, func(_ *testing.T, c *cut) { c.member(); c.log() }, full},
+		{"the database committed", true, func(t *testing.T, c *cut) { t.Helper(); c.member(); remove(t, c.WALDir+"/"+firstSegment) }, back},
+		{"the log committed", true, func(t *testing.T, c *cut) { t.Helper(); c.log(); remove(t, c.DataDir+"/member") }, back},
+		{"the database settled, the log committed", true, func(_ *testing.T, c *cut) { c.log() }, full},
 		{"the database settled, the log empty", true, func(t *testing.T, c *cut) {
 			t.Helper()
 			c.log()
 			remove(t, c.disk(c.WALDir)+"/wal/"+firstSegment)
 		}, back},
 		{"the database settled, no log", true, func(t *testing.T, c *cut) { t.Helper(); remove(t, c.WALDir+"/"+firstSegment) }, back},
-		{"two births", true, func(t *testing.T, c *cut) {
+		{"two bootstraps", true, func(t *testing.T, c *cut) {
 			t.Helper()
 			c.member()
 			c.log()
@@ -427,7 +433,7 @@ func TestUnfinished(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(st.Leftovers)+len(st.Foreign) > 0 || st.Unfinished {
+			if len(st.Leftovers) > 0 || !slices.Equal(st.Foreign, c.wantAside) || st.Unfinished {
 				t.Errorf("%+v", st)
 			}
 			if tc.want == full {
@@ -448,8 +454,9 @@ func TestUnfinished(t *testing.T) {
 // cut is a finished bootstrap of which some steps are undone.
 type cut struct {
 	seed.Spec
-	t  *testing.T
-	id seed.DiskID
+	wantAside []string // the directories to which Clean must move unused data
+	t         *testing.T
+	id        seed.DiskID
 }
 
 func (c *cut) disk(side string) string { return filepath.Join(side, diskDir, string(c.id)) }

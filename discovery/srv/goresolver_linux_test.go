@@ -41,7 +41,7 @@ func TestFindsWhatGoFinds(t *testing.T) {
 	}
 	cases, err := strconv.Atoi(os.Getenv("ETCDINIT_SHORT_NAME_CASES"))
 	if err != nil {
-		cases = 120
+		cases = 360 // with fewer, no host depends on its own domain or on the exact value of ndots
 	}
 	var hosts sync.WaitGroup
 	slots := make(chan struct{}, 12)

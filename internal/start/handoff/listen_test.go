@@ -85,6 +85,7 @@ func TestAddrSearch(t *testing.T) {
 		{name: "a cluster on one host", change: inCluster("127.0.1.2", seen(alias)), want: alias},
 		{name: "no answer", lookups: 1},
 		{name: "one interface", change: within("wg0"), want: private, lookups: 1},
+		{name: "an interface with two addresses", change: within("eth0"), lookups: 1},
 		{name: "an interface that is late", change: within("wg1"), resolves: public, lookups: 1},
 		{name: "all interfaces but one", change: within("!docker0"), lookups: 1},
 		{name: "a name with two addresses", change: within("wg0"), resolves: public + " " + private, want: private, lookups: 1},
@@ -97,7 +98,12 @@ func TestAddrSearch(t *testing.T) {
 				return addrs(tt.resolves), nil
 			}
 			finder.LocalAddrs = func(interfaces string) ([]netip.Addr, error) {
-				all := map[string]string{"": public + " " + private + " " + private6, "wg0": private + " " + private6, "!docker0": public}
+				all := map[string]string{
+					"":         public + " " + private + " " + private6,
+					"wg0":      private + " " + private6,
+					"eth0":     public + " " + private,
+					"!docker0": public,
+				}
 				if list, ok := all[interfaces]; ok {
 					return addrs(list), nil
 				}

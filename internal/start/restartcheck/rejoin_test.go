@@ -2,13 +2,34 @@ package restartcheck
 
 import (
 	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/seed"
 )
+
+// addEarlierLearner makes s a learner, beside which lies the data of a removed learner of the given cluster.
+func addEarlierLearner(t *testing.T, s *seed.State, cluster types.ID) {
+	t.Helper()
+	s.Self.IsLearner = true
+	s.WALDir = filepath.Join(s.DataDir, "member", "wal")
+	aside := filepath.Join(s.DataDir, "etcdinit-removed-1")
+	s.Foreign = []string{aside}
+	joined := seed.Joined{ClusterID: cluster, Self: *s.Self, Members: []seed.Member{*s.Self}}
+	plan, err := seed.NewJoiner(seed.Spec{DataDir: aside}, joined)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := plan.Apply(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+}
 
 // TestMayRejoin breaks one precondition at a time.
 func TestMayRejoin(t *testing.T) {
@@ -36,6 +57,8 @@ func TestMayRejoin(t *testing.T) {
 		{"no room", func(in *input) { in.State.DBSize = 1 << 60 }, never, "space"},
 		{"no quorum", func(in *input) { in.WitnessesAreQuorum = false }, later, "no quorum"},
 		{"within the grace period", func(in *input) { in.graceLeft = time.Second }, later, "--replace-after"},
+		{"a learner is removed twice", func(in *input) { addEarlierLearner(t, in.State, in.State.ClusterID) }, never, "second time"},
+		{"an earlier learner of another cluster", func(in *input) { addEarlierLearner(t, in.State, in.State.ClusterID+1) }, now, ""},
 		{"rolled back, with join", func(in *input) { in.Verdict = verdict.RolledBack }, never, ""},
 		{"rolled back, with replace", func(in *input) {
 			in.Verdict = verdict.RolledBack
