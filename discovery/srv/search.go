@@ -38,7 +38,8 @@ type reply struct {
 // candidate is a full name that the domain may stand for.
 type candidate struct {
 	*provider
-	// ofPod is set below a pod's first search domain, which is its namespace, and below svc.CLUSTER-DOMAIN.
+	// ofPod is set below the search domains that a kubelet writes: the first one, which is the pod's
+	// namespace, svc.CLUSTER-DOMAIN, and CLUSTER-DOMAIN if the name ends in .svc.
 	ofPod bool
 	state queryState
 	reply
@@ -85,8 +86,9 @@ func (p *provider) newSearch() *search {
 		completed := *p
 		completed.domain = p.domain + "." + domain
 		completed.searchDomain = domain
+		ofPod := s.pod && (i == 0 || i == services || (strings.HasSuffix(p.domain, ".svc") && "svc."+domain == list.Domains[services]))
 		if len(completed.owner(p.service)) <= maxName {
-			s.searched = append(s.searched, &candidate{provider: &completed, ofPod: s.pod && (i == 0 || i == services)})
+			s.searched = append(s.searched, &candidate{provider: &completed, ofPod: ofPod})
 		}
 	}
 	return s

@@ -142,6 +142,8 @@ func TestSearchList(t *testing.T) {
 		},
 		"pod in no answer":          {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + namespace, domain: "etcd.ns.svc.k8s"},
 		"pod, with its namespace":   {source: "etcd.ns", conf: podConf, zone: namespace, domain: "etcd.ns.svc.k8s"},
+		"pod, with .svc":            {source: "etcd.ns.svc", conf: podConf, zone: namespace, domain: "etcd.ns.svc.k8s"},
+		"pod, outside the Services": {source: "etcd", conf: podConf, zone: cluster("etcd.k8s", 20, 21), err: "no SRV records"},
 		"pod, as written":           {source: "etcd", conf: podConf, zone: cluster("etcd", 30, 31) + foreign, domain: "etcd"},
 		"pod, its node's domain":    {source: "etcd", conf: podConf, zone: foreign, err: "no SRV records"},
 		"pod, a later domain hangs": {source: "etcd", conf: podConf, zone: namespace, faults: dropping("etcd.a.test"), domain: "etcd.ns.svc.k8s"},
