@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/podname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -30,6 +31,7 @@ type Options struct {
 	SizeGiven  bool   // Size comes from --size, and not from the length of List
 	DNSServers []netip.AddrPort
 	ResolvConf string
+	HostsFile  string // "" means /etc/hosts
 	PluginDirs []string
 
 	SelfIP    netip.Addr
@@ -77,8 +79,10 @@ type Finder struct {
 	// HasData is set if the data directory holds a member. The name in that data then counts,
 	// and the name in etcd's configuration does not.
 	HasData bool
-	Log     *zap.Logger
-	OnWait  func(progress.Wait)
+	// OwnPod is set if that member is named after this pod. The entry with that name is then this node's.
+	OwnPod podname.Pod
+	Log    *zap.Logger
+	OnWait func(progress.Wait)
 }
 
 // Open opens the discovery source. A List needs none.

@@ -38,11 +38,11 @@ func (f *Finder) Match(peers []discovery.Peer) (Set, error) {
 		local.PeerURLs = nil
 	}
 	f.Log.Debug("looking for this node among the peers", zap.Stringers("local", local.Addrs), zap.String("interface", f.Interface))
-	i, err := discovery.MatchSelf(peers, local)
+	i, err := f.matchSelf(peers, local)
 	if err != nil && local.Name == "" && f.HasData {
 		// The name in the data counts, not the one in the configuration.
 		local.NameHint = ""
-		if other, oerr := discovery.MatchSelf(peers, local); oerr == nil {
+		if other, oerr := f.matchSelf(peers, local); oerr == nil {
 			i = other
 			err = nil
 		}

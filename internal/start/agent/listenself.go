@@ -30,6 +30,7 @@ func (a *agent) findListenAddr() (err error) {
 	}
 	if !a.disk.Empty() {
 		search.Seen = a.restart.Seen
+		search.Finder = a.restartFinder(a.restartNode())
 	}
 	a.port.listenAddr, err = search.Find(a.limit.unlimited) // --timeout alone does not stop a restart
 	return err

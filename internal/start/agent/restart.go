@@ -59,11 +59,18 @@ func (a *agent) hasMember() bool {
 func (a *agent) restartNode() restartcheck.Node {
 	return restartcheck.Node{
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: !a.listens,
-		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.self,
+		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.self, Pod: a.Discovery.ReadPod(),
 		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seeding.err,
 		State: a.state, Disk: a.disk, Dir: a.dirSpec(),
 		Evidence: a.restart.Evidence, Found: a.found, Facts: a.facts(), Log: a.Log,
 	}
+}
+
+// restartFinder is the finder for a directory with data, which may show that the member is this pod's.
+func (a *agent) restartFinder(n restartcheck.Node) *peerset.Finder {
+	finder := a.finder()
+	finder.OwnPod = n.OwningPod()
+	return finder
 }
 
 // pauseRestart waits, and then makes discovery and the peers due again. At --timeout the last results stand.

@@ -24,14 +24,15 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	a.restart.forgetMismatch()
 	a.warnOfAll(restartcheck.CompareToken(n))
 	if n.FromInitialCluster && !n.State.Pending {
-		a.accept(a.restart.compareList(a.limit.unlimited, n, a.finder()))
+		finding := a.restart.compareList(a.limit.unlimited, n, a.restartFinder(n))
+		a.acceptWithoutSource(n, finding)
 		return nil
 	}
 
 	source, err := restartcheck.OpenSource(a.finder())
 	if err != nil && a.hasMember() { // a plugin may be missing
 		a.restart.answer = peerset.Answer{Err: err}
-		a.accept(restartcheck.WithoutAnswer(n, restartcheck.Lookup{Err: err}))
+		a.acceptWithoutSource(n, restartcheck.WithoutAnswer(n, restartcheck.Lookup{Err: err}))
 		return nil
 	}
 	if err != nil {
@@ -50,7 +51,8 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 }
 
 // awaitCorrection asks discovery again while its answer conflicts with the data. Only a conclusive answer
-// ends the conflict. If the directory changes meanwhile, discovery stays unasked.
+// ends the conflict or, with another pod's data, a stored peer. If the directory changes meanwhile,
+// discovery stays unasked.
 func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source discovery.Provider, finding restartcheck.Finding) error {
 	final := time.Now().Add(max(finding.Conflict.Lasts, peerset.MinRecheck))
 	for finding.Discovered == decision.DiscoveredAsOther {
@@ -75,7 +77,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 		if sleep.Canceled(ctx) {
 			return context.Cause(ctx)
 		}
-		if lookup.Conclusive() {
+		if lookup.Conclusive() || n.OfOtherPod() {
 			finding = a.compare(n, lookup)
 		} else if !a.listens {
 			break
@@ -89,7 +91,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 // lookup has its own time limit. --timeout does not shorten it, because a missing answer allows the start.
 func (a *agent) lookUp(n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
 	defer a.span("discover")()
-	lookup := restartcheck.LookUp(a.limit.unlimited, n, a.finder(), source)
+	lookup := restartcheck.LookUp(a.limit.unlimited, n, a.restartFinder(n), source)
 	a.restart.answer = lookup.Answer
 	if len(lookup.Seen) > 0 {
 		a.restart.Seen = lookup.Seen
@@ -97,8 +99,33 @@ func (a *agent) lookUp(n restartcheck.Node, source discovery.Provider) restartch
 	return lookup
 }
 
-// compare compares an answer of the discovery source with the data, and asks the peers if that needs them.
+// compare compares the data with an answer of the discovery source, and with this pod's name.
 func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
+	finding := a.compareAnswer(n, lookup)
+	if n.OfOtherPod() {
+		return a.otherPodCheck(n).WithSource(a.limit.unlimited, lookup, finding)
+	}
+	return finding
+}
+
+// acceptWithoutSource accepts a finding for which no source was asked, unless this pod's name contradicts it.
+func (a *agent) acceptWithoutSource(n restartcheck.Node, finding restartcheck.Finding) {
+	if n.OfOtherPod() {
+		finding = a.otherPodCheck(n).WithoutSource(a.limit.unlimited, finding)
+	}
+	a.accept(finding)
+}
+
+func (a *agent) otherPodCheck(n restartcheck.Node) restartcheck.OtherPodCheck {
+	askStored := func() barrier.View {
+		view, _ := a.askOrWarn(a.plan, a.restart.Seen) // A failure counts as no answer.
+		return view
+	}
+	return restartcheck.OtherPodCheck{Node: n, Finder: a.finder(), AskStored: askStored}
+}
+
+// compareAnswer compares an answer of the discovery source with the data, and asks the peers if that needs them.
+func (a *agent) compareAnswer(n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
 	var running []barrier.PeerView
 	if restartcheck.NeedsPeers(n, lookup) {
 		running = a.runningMembers(n, lookup)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -38,6 +39,8 @@ const serviceName = "etcd.prod.svc.k8s.test"
 type podDNS struct {
 	label string // of the records
 	dead  bool
+	// targetDomain is the domain of the members' hosts, if it is not that of the lab.
+	targetDomain string
 	// late is the number of answers that still lack the record of m1.
 	late atomic.Int32
 	// elsewhere is how the names outside the cluster's domain are answered.
@@ -49,14 +52,15 @@ func (d *podDNS) zone(n *node) string {
 	defer n.mu.Unlock()
 	var zone strings.Builder
 	for _, name := range n.names {
-		fmt.Fprintf(&zone, "_%s._tcp.%s. 1 SRV 0 0 %d %s.example.org.\n", d.label, serviceName, n.port, name)
+		target := name + "." + cmp.Or(d.targetDomain, "example.org")
+		fmt.Fprintf(&zone, "_%s._tcp.%s. 1 SRV 0 0 %d %s.\n", d.label, serviceName, n.port, target)
 		if n.addrs[name] != "" {
-			fmt.Fprintf(&zone, "%s.example.org. 1 A %s\n", name, n.addrs[name])
+			fmt.Fprintf(&zone, "%s. 1 A %s\n", target, n.addrs[name])
 		}
 	}
 	// While the Service has no records, a pod takes those of the name as written, as stock etcd does.
 	if d.elsewhere == "another cluster" && d.label == "etcd-server" && len(n.names) > 1 {
-		for _, domain := range []string{"etcd", "etcd.prod", "etcd.corp.test", "etcd.prod.corp.test"} {
+		for _, domain := range []string{"etcd", "etcd.prod", "etcd.prod.svc", "etcd.corp.test", "etcd.prod.corp.test"} {
 			for i := range 3 {
 				fmt.Fprintf(&zone, "_etcd-server._tcp.%s. 1 SRV 0 0 %d x%d.test.\nx%[3]d.test. 1 A %s\n", domain, n.port, i, n.lab.ip(20+i))
 			}
@@ -226,7 +230,7 @@ func (c podCase) outcome(t *testing.T, name string) string {
 // difference returns how a short name ends otherwise than the full one, or "".
 func (c podCase) difference(t *testing.T) string {
 	t.Helper()
-	names := []string{serviceName, "etcd", "etcd.prod"}
+	names := []string{serviceName, "etcd", "etcd.prod", "etcd.prod.svc"}
 	outcomes := make([]string, len(names))
 	var runs sync.WaitGroup
 	for i, name := range names {

@@ -57,7 +57,7 @@ func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfa
 		return addrs, ""
 	}
 	if addrs := usable(s.discovered()); len(addrs) > 0 {
-		return addrs, f.Interface
+		return s.withPodAddr(addrs), f.Interface
 	}
 	if addrs := s.configured(); len(addrs) > 0 {
 		return addrs, f.Interface
@@ -127,6 +127,16 @@ func (s AddrSearch) discovered() []netip.Addr {
 		}
 	}
 	return nil
+}
+
+// withPodAddr adds the pod's present address of the same family, because a cache may have its previous one.
+func (s AddrSearch) withPodAddr(discovered []netip.Addr) []netip.Addr {
+	for _, addr := range s.Finder.OwnPod.Addrs {
+		if addr.Is4() == discovered[0].Is4() {
+			return append(discovered, addr)
+		}
+	}
+	return discovered
 }
 
 // configured returns the address at which etcd's configuration has the peers connect, if there is only one.

@@ -6,7 +6,7 @@
 //
 //  1. CheckEtcd compares the data with the etcd that will open it.
 //  2. LookUp asks discovery, and Compare returns whether the data is this node's. Without a discovery
-//     source, CompareList does both.
+//     source, CompareList does both. If the data names another pod, OtherPodCheck has the last word.
 //  3. AskPeers asks the peers, and returns what package verdict makes of their answers.
 //  4. MayRejoin returns whether data that can never run again may be moved aside.
 //
@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/podname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -32,8 +33,9 @@ type Node struct {
 	Etcd               *etcdconf.Config
 	EtcdVersion        string // "" if unknown
 	Mode               decision.RestartCheck
-	FromInitialCluster bool   // there is no discovery source
-	SelfName           string // --self-name
+	FromInitialCluster bool        // there is no discovery source
+	SelfName           string      // --self-name
+	Pod                podname.Pod // the zero value unless a kubelet has named this node
 	IfRunning          decision.IfRunning
 	ReplaceAfter       time.Duration
 	Joins              bool  // an empty disk would join the running cluster

@@ -21,6 +21,8 @@ import (
 // othersStart is how long the other members may take to answer if all are started at once.
 const othersStart = 10 * time.Second
 
+const waitForDNS = "DNS to name this member"
+
 // Conflict is a conflict between discovery and the data. A DNS update may still resolve it.
 type Conflict struct {
 	// Lasts is how long the conflict may take to end by itself. With 0, it is final.
@@ -65,18 +67,23 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 		cause = "discovery has another peer URL for " + c.Wanted.Name + " than the data"
 	}
 	f.Conflict = Conflict{
-		Lasts:        discovery.MaxTTL(l.Found.Peers), // caches may have the old addresses
-		UntilTimeout: !n.Dry && n.dnsMayResolve(c, l.Found),
-		Wait:         progress.Wait{For: "DNS to name this member", Cause: cause},
+		Lasts: discovery.MaxTTL(l.Found.Peers), // caches may have the old addresses
+		Wait:  progress.Wait{For: waitForDNS, Cause: cause},
 	}
-	if f.Conflict.UntilTimeout {
-		exit.Refusal(f.Mismatch).Status = exit.Disagree
-		// Without a --timeout, no error would ever show the fix. The wait shows it if the conflict lasts.
-		m := exit.Describe(f.Mismatch)
-		f.Warnings = []exit.Message{m.WithoutAdvice()}
-		f.Conflict.Wait = f.Conflict.Wait.Because(exit.Message{Msg: cause, Hints: m.Hints, Commands: m.Commands})
+	if !n.Dry && n.dnsMayResolve(c, l.Found) {
+		f.waitUntilTimeout()
 	}
 	return f
+}
+
+// waitUntilTimeout turns a refusal into a wait that only a correction or --timeout ends.
+func (f *Finding) waitUntilTimeout() {
+	f.Conflict.UntilTimeout = true
+	exit.Refusal(f.Mismatch).Status = exit.Disagree
+	// Without a --timeout, no error would ever show the fix. The wait shows it if the conflict lasts.
+	m := exit.Describe(f.Mismatch)
+	f.Warnings = []exit.Message{m.WithoutAdvice()}
+	f.Conflict.Wait = f.Conflict.Wait.Because(exit.Message{Msg: f.Conflict.Wait.Cause, Hints: m.Hints, Commands: m.Commands})
 }
 
 // dnsMayResolve reports whether a correction of DNS can end a conflict. A TTL says nothing about how
@@ -104,7 +111,7 @@ func (n Node) allMoved(plan *seed.Plan) bool {
 // wrongScheme reports whether the peers cannot reach this member, because etcd now listens with TLS and
 // its URL is http, or the reverse. A cluster of one has no peers.
 func (n Node) wrongScheme() bool {
-	if n.Disk != decision.DiskMemberData || n.State.Self == nil || len(n.State.Members) < 2 {
+	if !n.hasStoredPeers() {
 		return false
 	}
 	stored := n.State.Self.PeerURLs

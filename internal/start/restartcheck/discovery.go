@@ -28,6 +28,8 @@ type Finding struct {
 	Warnings []exit.Message
 }
 
+const movedMessage = "this member's peer URL was changed in the running cluster while it was down"
+
 func isSelf(found peerset.Set, warnings ...exit.Message) Finding {
 	return Finding{Discovered: decision.DiscoveredSelf, Found: &found, Warnings: warnings}
 }
@@ -58,8 +60,10 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 	switch {
 	case c.SameMember:
 		return isSelf(l.Found, n.differences(c, l.Plan)...)
+	case n.sharesPodURL(l.Plan.Self.PeerURLs):
+		return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs))
 	case n.moved(running, l.Plan):
-		n.Log.Info("this member's peer URL was changed in the running cluster while it was down", zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
+		n.Log.Info(movedMessage, zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
 		return isSelf(l.Found)
 	case n.hasOldURL(c, l.Found):
 		return isSelf(l.Found, exit.Message{
@@ -147,7 +151,7 @@ func Disagreement(err error) exit.Message {
 // NeedsPeers reports whether Compare needs the running members. It does if discovery has another URL for
 // this node than the data, because the cluster may have updated that URL.
 func NeedsPeers(n Node, l Lookup) bool {
-	return n.Disk == decision.DiskMemberData && l.Plan != nil && !n.State.Compare(l.Plan).SameMember
+	return n.Disk == decision.DiskMemberData && l.Plan != nil && !n.State.Compare(l.Plan).SameMember && !n.sharesPodURL(l.Plan.Self.PeerURLs)
 }
 
 // Running returns the running members of this disk's cluster that list this member.
@@ -187,7 +191,8 @@ func (n Node) moved(running []barrier.PeerView, plan *seed.Plan) bool {
 }
 
 // hasOldURL reports whether the data is this member's, and only its peer URL is an old one. That URL has
-// the member's address instead of its name or, in a cluster of one, the other scheme.
+// the member's address instead of its name or, in a cluster of one, the other scheme. If discovery has no
+// other node either, any URL will do: no peer uses it, and only a running member can update it.
 func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
 	if c.StoredSelf.Name != c.Wanted.Name || n.wrongScheme() {
 		return false
@@ -195,7 +200,8 @@ func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
 	if addressOf(c.StoredSelf.PeerURLs, found.Peer()) {
 		return true
 	}
-	return n.Disk == decision.DiskMemberData && schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs)
+	alone := len(n.State.Members) == 1 && len(found.Peers) == 1 && !n.State.PackageDefault
+	return n.Disk == decision.DiskMemberData && (alone || schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
 }
 
 // schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.

@@ -124,6 +124,19 @@ func TestCompare(t *testing.T) {
 			name: "new URLs for all", found: peers("m1=a", "m2=b", "m3=c"),
 			want: want{other, exit.Disagree, "foreign-data", "URLs of all members"}, lasts: ttl,
 		},
+		{name: "a cluster of one has moved", stored: peers("m1"), found: peers("m1=new"), want: want{discovered: self, warning: "URL differs"}},
+		{
+			name: "a cluster of one under another name", stored: peers("m1"), found: peers("m2"),
+			want: want{other, exit.Disagree, "foreign-data", "another member"}, lasts: ttl,
+		},
+		{
+			name: "a cluster of one among three nodes", stored: peers("m1"), found: moved,
+			want: want{other, exit.Disagree, "foreign-data", "differs from the discovered one"}, lasts: ttl,
+		},
+		{
+			name: "one of three members as the only node", found: peers("m1=new"),
+			want: want{other, exit.Disagree, "foreign-data", "URLs of all members"}, lasts: ttl,
+		},
 		{
 			name: "its address is stored", stored: peers("m1=192.0.2.1", "m2", "m3"), found: named,
 			want: want{discovered: self, warning: "stored peer URL differs"},

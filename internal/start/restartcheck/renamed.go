@@ -24,32 +24,38 @@ func Renamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding
 	if n.Disk != decision.DiskMemberData || n.State.PackageDefault || n.wrongScheme() {
 		return Finding{}, false
 	}
-	hosts := resolveStored(ctx, n.State.Members, resolve)
-	if !slices.Equal(hosts.nodesOf(*n.State.Self, l.Found.Peers), []int{l.Found.Self}) {
-		return Finding{}, false
-	}
-	reached := make(map[int]bool)
-	for _, m := range n.State.Members {
-		nodes := hosts.nodesOf(m, l.Found.Peers)
-		atThisNode := m.Name == l.Found.Peer().Name || slices.Contains(nodes, l.Found.Self)
-		if m.ID != n.State.MemberID && atThisNode {
-			return Finding{}, false
-		}
-		if len(nodes) == 1 { // a name with the addresses of several nodes identifies none
-			reached[nodes[0]] = true
-		}
-	}
-	if len(reached) <= len(l.Found.Peers)/2 {
+	if n.machinesAtStoredURLs(ctx, l.Found, resolve) <= len(l.Found.Peers)/2 {
 		return Finding{}, false
 	}
 	return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs)), true
 }
 
-// hostAddrs are the addresses of the stored hosts.
+// machinesAtStoredURLs counts the discovered nodes to which the stored URLs lead. It returns 0 unless
+// this member, and no other, leads to this node alone.
+func (n Node) machinesAtStoredURLs(ctx context.Context, found peerset.Set, resolve Resolver) int {
+	hosts := resolveMembers(ctx, n.State.Members, resolve)
+	if !slices.Equal(hosts.nodesOf(*n.State.Self, found.Peers), []int{found.Self}) {
+		return 0
+	}
+	reached := make(map[int]bool)
+	for _, m := range n.State.Members {
+		nodes := hosts.nodesOf(m, found.Peers)
+		atThisNode := m.Name == found.Peer().Name || slices.Contains(nodes, found.Self)
+		if m.ID != n.State.MemberID && atThisNode {
+			return 0
+		}
+		if len(nodes) == 1 { // a name with the addresses of several nodes identifies none
+			reached[nodes[0]] = true
+		}
+	}
+	return len(reached)
+}
+
+// hostAddrs are the addresses of the members' hosts.
 type hostAddrs map[string][]netip.Addr
 
-// resolveStored resolves the hosts of the members in parallel.
-func resolveStored(ctx context.Context, members []seed.Member, resolve Resolver) hostAddrs {
+// resolveMembers resolves the hosts of the members in parallel.
+func resolveMembers(ctx context.Context, members []seed.Member, resolve Resolver) hostAddrs {
 	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
 	defer cancel()
 	hosts := make(hostAddrs)
@@ -70,6 +76,22 @@ func resolveStored(ctx context.Context, members []seed.Member, resolve Resolver)
 	}
 	lookups.Wait()
 	return hosts
+}
+
+// withAddrs resolves the peers that have no address, as in a partial SRV answer.
+func withAddrs(ctx context.Context, peers []discovery.Peer, resolve Resolver) []discovery.Peer {
+	var unresolved []seed.Member
+	for _, p := range peers {
+		if len(p.Addrs) == 0 {
+			unresolved = append(unresolved, seed.Member{PeerURLs: p.PeerURLs})
+		}
+	}
+	hosts := resolveMembers(ctx, unresolved, resolve)
+	peers = slices.Clone(peers)
+	for i, p := range peers {
+		peers[i].Addrs = slices.Concat(p.Addrs, hosts[p.Host])
+	}
+	return peers
 }
 
 // nodesOf returns the indexes of the discovered peers to which a stored member's URLs lead.

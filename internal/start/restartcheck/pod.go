@@ -1,0 +1,168 @@
+package restartcheck
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/podname"
+	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// hasStoredPeers reports whether the data is that of a member with peers, and no pending seed.
+func (n Node) hasStoredPeers() bool {
+	return n.Disk == decision.DiskMemberData && n.State.Self != nil && len(n.State.Members) > 1
+}
+
+// OwningPod returns this pod if the data has its name, and otherwise the zero value. A short name fits
+// every namespace, so the data must have no member in another one, which a clone would connect to.
+func (n Node) OwningPod() podname.Pod {
+	if !n.hasStoredPeers() || !anyHost(n.storedURLs(), n.Pod.IsOwn) || slices.ContainsFunc(n.State.Members, n.inOtherNamespace) {
+		return podname.Pod{}
+	}
+	return n.Pod
+}
+
+// OfOtherPod reports whether all stored URLs of the member name another pod than this one.
+func (n Node) OfOtherPod() bool {
+	mayBeOwn := func(host string) bool { return !n.Pod.IsOtherPod(host) }
+	return n.Mode != decision.CheckOff && n.hasStoredPeers() && len(n.storedURLs()) > 0 && !anyHost(n.storedURLs(), mayBeOwn)
+}
+
+func (n Node) inOtherNamespace(m seed.Member) bool {
+	return anyHost(m.PeerURLs, n.Pod.InOtherNamespace)
+}
+
+func anyHost(urls []string, matches func(host string) bool) bool {
+	return slices.ContainsFunc(urls, func(u string) bool { return matches(hosturl.Host(u)) })
+}
+
+// withPodHost returns the URLs whose host matches, with the pod's full name in place of that host.
+func (n Node) withPodHost(urls []string, matches func(host string) bool) (replaced []string) {
+	for _, raw := range urls {
+		if u, ok := hosturl.Split(raw); ok && matches(u.Host) {
+			u.Host = n.Pod.Host
+			replaced = append(replaced, u.String())
+		}
+	}
+	return hosturl.CanonicalSet(replaced)
+}
+
+// sharesPodURL reports whether a stored and a discovered URL are the same, except that one has
+// a shorter form of this pod's name.
+func (n Node) sharesPodURL(discovered []string) bool {
+	isOwn := n.OwningPod().IsOwn
+	return hosturl.Share(n.withPodHost(n.storedURLs(), isOwn), n.withPodHost(discovered, isOwn))
+}
+
+// OtherPodCheck decides about data for which OfOtherPod is true. Such data conflicts with this node even
+// if discovery has no answer, until something shows that the member has moved here.
+type OtherPodCheck struct {
+	Node
+	Finder *peerset.Finder
+	// AskStored asks the members at their stored URLs.
+	AskStored func() barrier.View
+}
+
+// WithSource returns the Finding that replaces f, which compares the data only with the answer l.
+func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Finding {
+	conflicts := f.Discovered == decision.DiscoveredAsOther
+	if f.Discovered == decision.DiscoveredSelf || l.NamesStored || (conflicts && c.wrongScheme()) {
+		return f
+	}
+	stored := c.AskStored()
+	switch {
+	case c.listedAtPod(stored):
+		return c.movedHere(f)
+	case conflicts, c.keepsOldNames(ctx, l):
+		return f
+	}
+	f = c.podConflict(stored)
+	if !c.Dry {
+		f.waitUntilTimeout()
+	}
+	return f
+}
+
+// WithoutSource is WithSource for a node that has no answer to wait for. initial-cluster cannot show that
+// the member has moved, because a clone has the same list.
+func (c OtherPodCheck) WithoutSource(ctx context.Context, f Finding) Finding {
+	stored := c.AskStored()
+	switch {
+	case c.listedAtPod(stored):
+		return c.movedHere(f)
+	case f.Discovered == decision.DiscoveredAsOther, c.resolvesToPod(ctx):
+		return f
+	}
+	return c.podConflict(stored)
+}
+
+// listedAtPod reports whether a running member lists this one under this pod's name and namespace.
+func (c OtherPodCheck) listedAtPod(stored barrier.View) bool {
+	return slices.ContainsFunc(Running(c.Node, stored), func(p barrier.PeerView) bool {
+		entry, _ := c.entryAt(p)
+		return anyHost(entry.PeerURLs, c.Pod.HasNameAndNamespace)
+	})
+}
+
+// movedHere is the Finding for a member that its cluster lists at this pod. An answer that disagrees is stale.
+func (c OtherPodCheck) movedHere(f Finding) Finding {
+	c.Log.Info(movedMessage)
+	if f.Discovered == decision.DiscoveredAsOther || f.Discovered == decision.DiscoveredWithoutSelf {
+		return Finding{Discovered: decision.DiscoveredNothing}
+	}
+	return f
+}
+
+// keepsOldNames is Renamed for a partial answer. A cluster whose old names still lead to its pods would
+// otherwise restart no member while one pod is missing.
+func (c OtherPodCheck) keepsOldNames(ctx context.Context, l Lookup) bool {
+	found, err := c.Finder.Match(withAddrs(ctx, l.Seen, c.Finder.HostAddrs))
+	return err == nil && c.machinesAtStoredURLs(ctx, found, c.Finder.HostAddrs) > len(c.State.Members)/2
+}
+
+// resolvesToPod reports whether a stored host of the member has an address of this pod.
+func (c OtherPodCheck) resolvesToPod(ctx context.Context) bool {
+	isOwn := func(addr netip.Addr) bool { return slices.Contains(c.Pod.Addrs, addr) }
+	hosts := resolveMembers(ctx, []seed.Member{*c.State.Self}, c.Finder.HostAddrs)
+	return anyHost(c.storedURLs(), func(host string) bool { return slices.ContainsFunc(hosts[host], isOwn) })
+}
+
+// podConflict is the conflict that an answer with this pod's name would show.
+func (c OtherPodCheck) podConflict(stored barrier.View) Finding {
+	self := *c.State.Self
+	wanted := seed.Member{Name: c.Pod.Name(), PeerURLs: c.withPodHost(self.PeerURLs, c.Pod.IsOtherPod)}
+	storedHost := hosturl.Canonical(hosturl.FirstHost(self.PeerURLs))
+	if strings.HasPrefix(storedHost, c.Pod.Name()+".") { // The member need not be named after its pod.
+		wanted.Name = self.Name
+	}
+	comparison := seed.Comparison{StoredSelf: self, Wanted: wanted}
+	running := append(Running(c.Node, stored), Original(c.Node, stored)...)
+
+	f := Finding{Discovered: decision.DiscoveredAsOther}
+	f.Mismatch = c.Facts.ForeignData(comparison, c.planOf(wanted), false, running)
+	someStayed := slices.ContainsFunc(c.State.Members, func(m seed.Member) bool { return !c.inOtherNamespace(m) })
+	if len(running) == 0 && !someStayed && wanted.Name == self.Name {
+		f.Mismatch = c.Facts.AllMoved(comparison)
+	}
+	f.Conflict.Wait = progress.Wait{For: waitForDNS, Cause: "this pod is " + c.Pod.Host + ", but the data belongs to " + storedHost}
+	return f
+}
+
+// planOf returns a plan with only this member. Its ID is the one that an empty disk would get here.
+func (c OtherPodCheck) planOf(m seed.Member) *seed.Plan {
+	spec := c.Dir
+	spec.Self = m.Name
+	spec.Members = []seed.Member{m}
+	plan, err := seed.New(spec)
+	if err != nil { // Stock etcd accepts more names than a seed does.
+		return &seed.Plan{Self: m}
+	}
+	return plan
+}
