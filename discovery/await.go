@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
@@ -272,6 +273,10 @@ func (w *wait) shown(err *Error) error {
 func (w *wait) hints(err *Error) []string {
 	hints := slices.Clone(err.Hints)
 	if n := len(err.Seen); w.Env.Pod && n > 0 && n < w.Size {
+		// The first pod of any StatefulSet sees only itself, and --size 1 would start it alone.
+		if n == 1 && slices.Equal(hints, count.Hints(n, w.Size)) {
+			hints = []string{"check that every pod is scheduled, and that the discovery source lists it"}
+		}
 		hints = withOrderedReady(hints, err.Seen, thisPod(w.Env))
 	}
 	return hints[:min(len(hints), maxHints)]

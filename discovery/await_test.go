@@ -321,6 +321,19 @@ func TestAwaitHints(t *testing.T) {
 	})
 }
 
+// TestAwaitNeverSuggestsSizeOneInPod uses a source that leaves the count to Await, as a plugin does.
+func TestAwaitNeverSuggestsSizeOneInPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		p := &fake{answers: []answer{{peers: zone3(1)}}}
+		_, err := discovery.Await(ctx, p, discovery.AwaitOptions{Size: 3, Env: discovery.Env{Pod: true}})
+		if err == nil || strings.Contains(err.Error(), "--size to 1") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestAwaitBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
