@@ -370,6 +370,21 @@ func TestChartProbesExistInThatEtcd(t *testing.T) {
 	}
 }
 
+func TestChartPausesARollout(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ set, pause, probeDelay string }{
+		{"members=3", "30", "null"},
+		{"members=1", "null", "null"},
+		{"minReadySeconds=60", "60", "null"},
+		{"minReadySeconds=0,readinessInitialDelaySeconds=30", "null", "30"},
+	} {
+		expect(t, chart(t, "--set", tt.set)["StatefulSet etcd/etcd"], map[string]string{
+			"spec/minReadySeconds": tt.pause,
+			"spec/template/spec/containers/etcd/readinessProbe/initialDelaySeconds": tt.probeDelay,
+		})
+	}
+}
+
 func TestChartLivenessThreshold(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{"40": "40", "null": "8"} { // null: helm upgrade --reuse-values from an older chart

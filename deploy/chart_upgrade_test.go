@@ -124,6 +124,10 @@ func unchanged(t *testing.T, before, after map[string]object) {
 		if spec, _ := o["spec"].(object); o["kind"] == "StatefulSet" && spec["updateStrategy"] == nil {
 			spec["updateStrategy"] = parse(t, defaultStrategy)
 		}
+		// A pause that an earlier chart lacks restarts no member.
+		if pause := at(after[name], "spec/minReadySeconds"); pause != nil && at(o, "spec/minReadySeconds") == nil {
+			o["spec"].(object)["minReadySeconds"] = pause
+		}
 		for _, key := range []string{"spec", "data"} {
 			// The chart's own clients have new labels, and helm test has new variables.
 			if o["kind"] != "Pod" && o["kind"] != "NetworkPolicy" && !reflect.DeepEqual(o[key], after[name][key]) {

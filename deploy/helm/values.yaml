@@ -202,6 +202,12 @@ serviceAccount:
 
 # As in a StatefulSet: type (RollingUpdate or OnDelete) and rollingUpdate.partition.
 updateStrategy: {}
+# How long a rollout waits after each pod. Keep it at least as long as your DNS caches an address, or
+# a rollout can cost the quorum. It is not used for one member.
+minReadySeconds: 30
+# Delays each pod's readiness, also after a restart of all pods. Set it to 30 where minReadySeconds has
+# no effect: see "Rollouts" in docs/operations-kubernetes.md.
+readinessInitialDelaySeconds: 0
 
 # IPv6 or IPv4 for Services with one family; default: the cluster's setting.
 ipFamily: ""

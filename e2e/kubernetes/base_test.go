@@ -102,7 +102,7 @@ func TestBase(t *testing.T) {
 	step("configuration changed", func(t *testing.T) {
 		before := pods(t, "etcd")
 		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../base]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
-			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n")
+			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noPausePatch)
 		must(t, "{ cat deploy/kubernetes/base/etcd.yaml; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml", dir)
 		must(t, "kubectl apply -k %s", dir)
 		lowest := 3
@@ -158,9 +158,7 @@ func TestBase(t *testing.T) {
 		shrink()
 
 		// The replicas and the members, as a kustomization does it.
-		dir := kustomization(t, "five",
-			"namespace: etcd\nresources: [../base]\ncomponents: [../components/members-5]\ntransformers: [../parameters]\n")
-		must(t, "kubectl apply -k %s", dir)
+		applyBase(t, "etcd", "components: [../components/members-5]\n"+noPausePatch)
 		for _, name := range []string{"etcd-3", "etcd-4"} {
 			message := refused(t, "etcd", name, 42, 2*time.Minute)
 			if !strings.Contains(message, "--if-running=join") {
@@ -179,7 +177,7 @@ func TestBase(t *testing.T) {
 		if !strings.Contains(out, "lists 3 members, and discovery has 5") && !strings.Contains(out, "but --size is 5") {
 			t.Errorf("the old member does not tell of the new ones: %s", out)
 		}
-		must(t, "kubectl apply -k deploy/kubernetes/base")
+		applyBase(t, "etcd", noPausePatch)
 		shrink()
 	})
 

@@ -42,7 +42,7 @@ func takeOver(t *testing.T, minor string) string {
 	if err := os.WriteFile(values, []byte(read(t, "deploy/helm/README.md").snippet(t, "Take over a Bitnami release", 0)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return "deploy/helm -f " + values + " --set etcdinit.replaceAfter=5s,persistence.storageClass=uid-1001,image.tag=v" + version
+	return "deploy/helm -f " + values + noPause + " --set etcdinit.replaceAfter=5s,persistence.storageClass=uid-1001,image.tag=v" + version
 }
 
 // heals loses one volume of a cluster that was taken over.

@@ -14,6 +14,13 @@ const (
 	rootPassword = `r00t: "pass" $word`
 	// healQuickly replaces a lost volume without the usual five minutes.
 	healQuickly = "--set etcdinit.ifRunning=replace,etcdinit.replaceAfter=5s"
+	// noPause and noPausePatch shorten the rollouts of the chart and of a kustomization. They are for
+	// tests without a DNS cache.
+	noPause      = " --set minReadySeconds=0"
+	noPausePatch = `patches:
+- target: {kind: StatefulSet, name: etcd}
+  patch: '[{"op": "add", "path": "/spec/minReadySeconds", "value": 0}]'
+`
 )
 
 // helm runs a command of helm in a namespace.
@@ -88,7 +95,7 @@ func TestChartUpgrade(t *testing.T) {
 	}).atLeast(t, 3, 3)
 
 	// Turning authentication on restarts the members, for JWT.
-	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns))
+	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns)+noPause)
 	rolledOut(t, ns)
 	needsUser(t, ns, "etcd-0")
 	root := connect(t, ns, rootPassword, service("etcd-client", ns))
@@ -110,7 +117,7 @@ func TestChartUpgradeWithAuth(t *testing.T) {
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 	c.during(t, "the upgrade", func() {
-		helm(t, ns, "upgrade etcd deploy/helm --reuse-values")
+		helm(t, ns, "upgrade etcd deploy/helm --reuse-values"+noPause)
 		rolledOut(t, ns)
 		restarted(t, ns, first)
 	}).atLeast(t, 2, 3)

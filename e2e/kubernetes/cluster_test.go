@@ -196,10 +196,17 @@ func kustomization(t *testing.T, name, text string) string {
 	return dir
 }
 
+// applyBase applies the base in a namespace, with more lines in its kustomization.
+func applyBase(t *testing.T, ns, more string) {
+	t.Helper()
+	must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\n"+more+"transformers: [../parameters]\n"))
+}
+
 // pod has the fields of a pod that these tests need.
 type pod struct {
 	Metadata struct {
 		Name, UID         string
+		CreationTimestamp time.Time
 		DeletionTimestamp *string
 	}
 	Spec   struct{ Hostname string }

@@ -161,7 +161,8 @@ func TestRecoveryChart(t *testing.T) {
 	const ns, section = "etcd", "The quorum is lost"
 	useHelm4(t)
 	readme := read(t, "deploy/helm/README.md")
-	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s,defrag.enabled=true,defrag.minFree=1B "+production(t, readme))
+	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s,defrag.enabled=true,defrag.minFree=1B "+
+		production(t, readme)+noPause)
 	allReady(t, ns, 3, 4*time.Minute)
 	c := connectToProduction(t)
 	c.fill(t, 100)

@@ -26,10 +26,7 @@ func TestRolloutWithMemberDown(t *testing.T) {
 	const ns = "rollout"
 	operations := read(t, operationsPage)
 	namespace(t, ns)
-	apply := func(more string) {
-		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\n"+more+"transformers: [../parameters]\n"))
-	}
-	apply("")
+	applyBase(t, ns, noPausePatch)
 	c, before := oneDown(t, ns)
 
 	const gate = `kubectl get --raw /metrics | grep '^kubernetes_feature_enabled{name="MaxUnavailableStatefulSet"' || true`
@@ -56,7 +53,8 @@ func TestRolloutWithMemberDown(t *testing.T) {
 
 	c.during(t, "the safe order", func() {
 		operations.runIn(t, ns, "A rollout while a member is down", 0)
-		apply("components: [../components/heal]\nconfigMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
+		applyBase(t, ns, noPausePatch+"components: [../components/heal]\n"+
+			"configMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
 		operations.runIn(t, ns, "A rollout while a member is down", 1)
 		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
@@ -75,7 +73,7 @@ func TestChartRolloutWithMemberDown(t *testing.T) {
 func chartRolloutWithMemberDown(t *testing.T) {
 	const ns = "chart-rollout"
 	namespace(t, ns)
-	helm(t, ns, "install etcd deploy/helm")
+	helm(t, ns, "install etcd deploy/helm"+noPause)
 	c, before := oneDown(t, ns)
 	healthy := pods(t, ns)
 	const upgrade = "upgrade etcd deploy/helm --reuse-values " + healQuickly

@@ -270,6 +270,7 @@ func TestHelm(t *testing.T) {
 	}
 	before := members(t, "etcd", "etcd-0")
 	first := pods(t, "etcd")
+	helm(t, "etcd", "upgrade etcd deploy/helm"+noPause)
 	readme.run(t, "What to change", 0)
 	restarted(t, "etcd", first)
 	if after := members(t, "etcd", "etcd-2"); fmt.Sprint(after.Members) != fmt.Sprint(before.Members) {
@@ -348,7 +349,7 @@ configMapGenerator:
   behavior: merge
   literals: [replace-after=5s]
 transformers: [../parameters]
-`)
+`+noPausePatch)
 	}
 	must(t, "kubectl apply -k %s", overlay("heal", "../components/heal"))
 	allReady(t, ns, 3, 3*time.Minute)

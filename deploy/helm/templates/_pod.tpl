@@ -166,6 +166,9 @@ spec:
       failureThreshold: {{ .Values.livenessFailureThreshold | default 8 }}
     readinessProbe:
       httpGet: {path: {{ $ready }}, port: metrics}
+      {{- with .Values.readinessInitialDelaySeconds }}
+      initialDelaySeconds: {{ int . }}
+      {{- end }}
       periodSeconds: 2
       timeoutSeconds: 5
     terminationMessagePolicy: FallbackToLogsOnError

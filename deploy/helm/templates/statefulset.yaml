@@ -9,6 +9,10 @@ spec:
   replicas: {{ .Values.members }}
   # All pods must start at the same time: each member waits for the addresses of all others.
   podManagementPolicy: Parallel
+  {{- if and .Values.minReadySeconds (gt (int .Values.members) 1) }}
+  # A rollout waits until DNS caches have a new pod's address. Otherwise it could cost the quorum.
+  minReadySeconds: {{ int .Values.minReadySeconds }}
+  {{- end }}
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: {{ .Values.persistence.whenDeleted }}
     whenScaled: {{ .Values.persistence.whenScaled }}

@@ -7,6 +7,8 @@ spec:
   replicas: 3 # follows the literal members
   # All pods must start at the same time: each member waits for the addresses of all others.
   podManagementPolicy: Parallel
+  # A rollout waits until DNS caches have a new pod's address. Otherwise it could cost the quorum.
+  minReadySeconds: 30
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

@@ -5,5 +5,15 @@ configMapGenerator:
   behavior: merge
   literals:
   - members=1
+patches:
+# A single member has no peer that must learn its new address.
+- target: {kind: StatefulSet, name: etcd}
+  patch: |
+    apiVersion: apps/v1
+    kind: StatefulSet
+    metadata:
+      name: etcd
+    spec:
+      minReadySeconds: null
 transformers:
 - ../../parameters

@@ -1,0 +1,87 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestRolloutUnderCache replaces the pods one by one while DNS still has their old addresses, and while a client writes.
+func TestRolloutUnderCache(t *testing.T) {
+	withDNSCache(t)
+	t.Run("base", func(t *testing.T) {
+		t.Parallel()
+		const ns = "cache-base"
+		namespace(t, ns)
+		applyBase(t, ns, "")
+		keepsWriting(t, ns, rolloutRestart)
+	})
+	t.Run("chart", func(t *testing.T) {
+		t.Parallel()
+		const ns = "cache-chart"
+		namespace(t, ns)
+		helm(t, ns, "install etcd deploy/helm")
+		keepsWriting(t, ns, rolloutRestart)
+	})
+	t.Run("evictions with a delayed probe", func(t *testing.T) {
+		t.Parallel()
+		const ns = "cache-evictions"
+		namespace(t, ns)
+		helm(t, ns, "install etcd deploy/helm --set readinessInitialDelaySeconds=30")
+		keepsWriting(t, ns, evictAll)
+	})
+}
+
+// keepsWriting fails if writes stop while replacePods replaces three pods, from the last to the first.
+func keepsWriting(t *testing.T, ns string, replacePods func(t *testing.T, ns string)) {
+	t.Helper()
+	const (
+		cacheTime = 30 * time.Second
+		// A write that a stopping member has accepted may time out, and so may one during an election.
+		maxStall = 5 * time.Second
+	)
+	first := allReady(t, ns, 3, 4*time.Minute)
+	c := connect(t, ns, "", service("etcd-client", ns))
+	c.fill(t, 10)
+	awaitMinReady(t, ns)
+	seen := c.during(t, "new pods", func() {
+		replacePods(t, ns)
+		restarted(t, ns, first)
+	})
+	seen.keptQuorum(t)
+	if seen.stall > maxStall {
+		t.Errorf("writes have stopped for %s", seen.stall)
+	}
+
+	// Pods that follow each other too soon do not always stop writes, because the cache may happen to expire.
+	now := pods(t, ns)
+	for earlier, later := range map[string]string{"etcd-2": "etcd-1", "etcd-1": "etcd-0"} {
+		gap := now[later].Metadata.CreationTimestamp.Sub(now[earlier].Metadata.CreationTimestamp)
+		t.Logf("%s was replaced %s after %s", later, gap, earlier)
+		if gap < cacheTime {
+			t.Errorf("%s has stopped while DNS could still have the old address of %s", later, earlier)
+		}
+	}
+}
+
+func rolloutRestart(t *testing.T, ns string) {
+	t.Helper()
+	must(t, "kubectl -n %s rollout restart statefulset/etcd", ns)
+	rolledOut(t, ns)
+}
+
+// evictAll evicts each pod as soon as the disruption budget allows it, as a quick drain of their nodes does.
+func evictAll(t *testing.T, ns string) {
+	t.Helper()
+	const evict = `echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "%[2]s"}}' |
+kubectl create --raw /api/v1/namespaces/%[1]s/pods/%[2]s/eviction -f -`
+	for _, name := range []string{"etcd-2", "etcd-1", "etcd-0"} {
+		eventually(t, time.Minute, name+" is evicted", func() error {
+			_, err := sh(t, fmt.Sprintf(evict, ns, name))
+			return err
+		})
+		allReady(t, ns, 3, 3*time.Minute)
+	}
+}
