@@ -160,7 +160,7 @@ etcdinit:
   replaceAfter: 1m
   etcdVersion: "3.5"
   restoreSnapshot: /restore/etcd.db
-  env: [{name: ETCDINIT_USER, value: root}]
+  env: [{name: ETCDINIT_USER, value: root}, {name: ETCDINIT_SELF_NAME, value: own}]
   resources: {limits: {memory: 1Gi}}
 imagePullSecrets: [{name: pull}]
 tls: {enabled: true, existingSecret: "", issuerRef: {name: ca, kind: ClusterIssuer, group: cert-manager.io}}

@@ -212,7 +212,8 @@ readinessInitialDelaySeconds: 0
 # IPv6 or IPv4 for Services with one family; default: the cluster's setting.
 ipFamily: ""
 
-# Members use the addresses of their nodes, one member per node.
+# Members use the addresses of their nodes, one member per node. Each is the member with its pod's name,
+# unless etcdinit.env has ETCDINIT_SELF_NAME or ETCDINIT_SELF_IP.
 hostNetwork: false
 
 # Only whenDeleted and whenScaled can be changed after the installation.

@@ -224,3 +224,18 @@ tolerations: {{- toYaml . | nindent 0 }}
 {{ include "etcd.authEnv" . }}
 {{- end }}
 {{- end -}}
+
+{{- /*
+With the host's network, a pod has its node's address and host name, and cached DNS may still list another member
+there. So it is identified by its own name, unless the user's variables identify it.
+*/ -}}
+{{- define "etcd.selfName" -}}
+{{- $given := list -}}
+{{- range concat (.Values.etcdinit.env | default list) (.Values.extraEnv | default list) -}}
+{{- $given = append $given .name -}}
+{{- end -}}
+{{- if and .Values.hostNetwork (not (has "ETCDINIT_SELF_NAME" $given)) (not (has "ETCDINIT_SELF_IP" $given)) -}}
+- name: ETCDINIT_SELF_NAME
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+{{- end -}}
+{{- end -}}

@@ -68,6 +68,7 @@ spec:
     - name: ETCDINIT_SIZE
       valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: members}}
     {{- include "etcd.running" . | nindent 4 }}
+    {{- with include "etcd.selfName" . }}{{ . | nindent 4 }}{{ end }}
     {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 4 }}{{ end }}
     {{- if .Values.backup.restore }}{{ include "etcd.s3EnvFrom" . | nindent 4 }}{{ end }}
     terminationMessagePolicy: FallbackToLogsOnError
@@ -131,6 +132,7 @@ spec:
     - name: ETCDINIT_SIZE
       valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: members}}
     {{- include "etcd.running" . | nindent 4 }}
+    {{- with include "etcd.selfName" . }}{{ . | nindent 4 }}{{ end }}
     {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 4 }}{{ end }}
     {{- end }}
     {{- if .Values.tls.enabled }}

@@ -28,6 +28,7 @@ etcdinit copies itself there. docs/design/kubernetes.md explains why they may st
     valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: old-cluster, optional: true}}
   - name: ETCDINIT_AT_LEAST
     valueFrom: {configMapKeyRef: {name: {{ include "etcd.fullname" . }}, key: at-least, optional: true}}
+  {{- with include "etcd.selfName" . }}{{ . | nindent 2 }}{{ end }}
   {{- with .Values.etcdinit.env }}{{ toYaml . | nindent 2 }}{{ end }}
   terminationMessagePolicy: FallbackToLogsOnError
   securityContext: {{- include "etcd.containerSecurityContext" . | nindent 4 }}

@@ -2,6 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: etcd
+  annotations: {etcdinit-exec: one-container} # for components/hostnetwork
 spec:
   template:
     spec:

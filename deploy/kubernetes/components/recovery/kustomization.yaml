@@ -6,6 +6,8 @@ patches:
 - path: statefulset.yaml
 - path: tls.yaml
   target: {kind: StatefulSet, annotationSelector: etcdinit-tls}
+- path: hostnetwork.yaml
+  target: {kind: StatefulSet, annotationSelector: etcdinit-hostnetwork}
 # The etcd that opens the data must be the members' own.
 replacements:
 - source: {kind: StatefulSet, name: etcd, fieldPath: 'spec.template.spec.containers.[name=etcd].image'}
