@@ -2,6 +2,8 @@ package deploy
 
 import (
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -81,4 +83,21 @@ func TestDefragComponentSkipsAMissedRun(t *testing.T) {
 	t.Parallel()
 	all := overlay(t, "namespace: prod\nresources: [../base]\ncomponents: [../components/defrag]\n")
 	expect(t, all["CronJob prod/etcd-defrag"], map[string]string{"spec/startingDeadlineSeconds": "3600"})
+}
+
+func TestDocumentedPolicyAdmitsTheCronJobs(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("kubernetes/NETWORK.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	clients, _ := get(snippets(t, string(page)), 0, "spec", "ingress", 1, "from").([]any)
+	for name, o := range overlay(t, "resources: [../base]\ncomponents: [../components/backup, ../components/defrag]\n") {
+		admits := func(client any) bool {
+			return selects(at(client, "podSelector/matchLabels"), at(podTemplate(o), "metadata/labels"))
+		}
+		if o["kind"] == "CronJob" && !slices.ContainsFunc(clients, admits) {
+			t.Errorf("the policy does not admit the pods of %s", name)
+		}
+	}
 }

@@ -13,7 +13,7 @@ groups:
     annotations:
       summary: "{{ $labels.namespace }}/{{ $labels.pod }}: etcdinit has been waiting for more than 10 minutes"
       description: "kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c etcdinit says for which member."
-  # The container promote makes a new member a voter. This metric needs kube-state-metrics 2.20.
+  # The sidecar promote exits only for a wrong setting. This metric needs kube-state-metrics 2.20.
   - alert: EtcdinitInitContainerRefuses
     expr: |
       (max by (namespace, pod, container) (kube_pod_init_container_status_last_terminated_exitcode{container=~"etcdinit|promote"}) == 20
