@@ -233,10 +233,8 @@ func TestBase(t *testing.T) {
 		install.elsewhere("Build the image", 1)   // kind.sh
 		install.elsewhere("Start the cluster", 1) // TestHelm
 		install.complete(t)
-		readme.run(t, "What to change", 0)
 		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
-		readme.elsewhere("One container per member", 1) // TestExec
-		readme.elsewhere("The quorum is lost", 0)       // TestRecoveryKustomize
+		operations.elsewhere("The quorum is lost", 0)   // TestRecoveryKustomize
 		for n := range 2 {
 			readme.elsewhere("Backups", n)                              // TestDrillKustomize
 			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown

@@ -291,7 +291,6 @@ func (b *balancer) get(ctx context.Context, kind string, list any) error {
 // The component "exec": one container for each member, with the image that
 // deploy/compose/Dockerfile makes from stock etcd and etcdinit.
 func TestExec(t *testing.T) {
-	readme := read(t, "deploy/kubernetes/README.md")
 	namespace(t, "etcd")
 	must(t, "kubectl apply -k deploy/kubernetes/overlays/exec")
 	first := allReady(t, "etcd", 3, 2*time.Minute)
@@ -333,8 +332,10 @@ func TestExec(t *testing.T) {
 		}
 		return fmt.Errorf("%+v", p.Status)
 	})
-	eventually(t, time.Minute, "the README's command shows the refusal", func() error {
-		if out := readme.run(t, "One container per member", 1); !strings.Contains(out, "etcd-2\t42\t") {
+	command := strings.ReplaceAll(read(t, operationsPage).blocks["When it refuses"][0],
+		`initContainerStatuses[?(@.name=="etcdinit")]`, `containerStatuses[?(@.name=="etcd")]`)
+	eventually(t, time.Minute, "the manual's command shows the refusal", func() error {
+		if out := must(t, "%s", command); !strings.Contains(out, "etcd-2\t42\t") {
 			return errors.New(out)
 		}
 		return nil

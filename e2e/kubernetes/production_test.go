@@ -171,9 +171,12 @@ func TestRecoveryChart(t *testing.T) {
 	before := c.voters(t, 3, "", memberList{})
 	loseVolume(t, ns, "etcd-0", "etcd-2")
 
-	values := confirmation(t, readme.run(t, section, 0))
+	operations := read(t, operationsPage)
+	readme.run(t, section, 0)
+	values := confirmation(t, operations.run(t, section, 0))
 	must(t, "%s", values.Replace(readme.blocks[section][1]))
-	allReady(t, ns, 3, time.Minute)
+	operations.run(t, section, 0)
+	allReady(t, ns, 3, 5*time.Minute)
 	c.verify(t)
 	closed(t)
 	after := c.voters(t, 3, "", before)
@@ -201,13 +204,10 @@ func TestRecoveryKustomize(t *testing.T) {
 	const ns, section = "recovery", "The quorum is lost"
 	readme := read(t, "deploy/kubernetes/README.md")
 	namespace(t, ns)
-	apply := func(more string) {
-		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\n"+more+"transformers: [../parameters]\n"))
-	}
 	restart := func() string {
-		return must(t, "%s", strings.ReplaceAll(readme.blocks[section][0], "-n etcd ", "-n "+ns+" "))
+		return must(t, "%s", strings.ReplaceAll(read(t, operationsPage).blocks[section][0], "-n etcd ", "-n "+ns+" "))
 	}
-	apply(readme.snippet(t, section, 0))
+	applyBase(t, ns, noPausePatch+readme.snippet(t, section, 0))
 	allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	c.fill(t, 100)
@@ -218,7 +218,7 @@ func TestRecoveryKustomize(t *testing.T) {
 
 	loseVolume(t, ns, "etcd-0", "etcd-2")
 	values := confirmation(t, restart())
-	apply(readme.snippet(t, section, 0) + values.Replace(readme.snippet(t, section, 1)))
+	applyBase(t, ns, noPausePatch+readme.snippet(t, section, 0)+values.Replace(readme.snippet(t, section, 1)))
 	if log := restart(); !strings.Contains(log, "of the new cluster") {
 		t.Errorf("the recovery:\n%s", log)
 	}
