@@ -138,6 +138,7 @@ func TestDrillKustomize(t *testing.T) {
 
 // TestDrillKustomizeVolume saves encrypted snapshots to a claim, with one container for each member.
 func TestDrillKustomizeVolume(t *testing.T) {
+	t.Parallel()
 	const ns = "drill-volume"
 	namespace(t, ns)
 	volume := sharedClaim(t, ns, "etcd-backup")
@@ -193,6 +194,7 @@ func TestDrillChart(t *testing.T) {
 
 // TestDrillChartVolume saves to a claim. A claim that has lost its directory is not taken for an empty one.
 func TestDrillChartVolume(t *testing.T) {
+	t.Parallel()
 	const ns = "drill-chart-volume"
 	namespace(t, ns)
 	volume := sharedClaim(t, ns, "backups")

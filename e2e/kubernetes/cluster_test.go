@@ -158,7 +158,7 @@ func reclaim(t *testing.T) {
 	dir, _ := work(t)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `
 exec 9>"$1/run/reclaim.lock" && flock 9 # tests may run side by side
-kubectl get pv -o json | jq -r '.items[] | select(.status.phase == "Released") | .metadata.name' | while read -r pv; do
+kubectl get pv -o json | jq -r '.items[] | select(.status.phase == "Released" and .spec.claimRef) | .metadata.name' | while read -r pv; do
 	find "$1/pv/${pv#pv-}" -mindepth 1 -delete
 	kubectl patch pv "$pv" --type=json -p '[{"op": "remove", "path": "/spec/claimRef"}]'
 done`, "reclaim", dir)

@@ -2,4 +2,7 @@
 // Kubernetes: API server, controllers, scheduler, kubelet, containerd and
 // CoreDNS on this machine, in a network namespace. run.sh starts it; the tests
 // have the build tag kubernetes.
+//
+// A test may run in parallel if it has a namespace of its own, needs no S3 server, and changes neither
+// the nodes nor DNS.
 package kubernetes

@@ -228,6 +228,7 @@ func TestRecoveryKustomize(t *testing.T) {
 
 // TestChartAuthWithoutHook loses all volumes, so that no hook runs for the new cluster.
 func TestChartAuthWithoutHook(t *testing.T) {
+	t.Parallel()
 	const ns = "auth-again"
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm --no-hooks --set members=1 "+withAuth(t, ns))

@@ -23,6 +23,7 @@ func oneDown(t *testing.T, ns string) (*client, memberList) {
 
 // TestRolloutWithMemberDown shows why the manual has a safe order, and then follows that order.
 func TestRolloutWithMemberDown(t *testing.T) {
+	t.Parallel()
 	const ns = "rollout"
 	operations := read(t, operationsPage)
 	namespace(t, ns)

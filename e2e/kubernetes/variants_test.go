@@ -16,6 +16,7 @@ import (
 // Without publishNotReadyAddresses, no pod is in DNS before it is ready, so none becomes
 // ready: members wait and report that, and continue when it is corrected.
 func TestNotPublished(t *testing.T) {
+	t.Parallel()
 	namespace(t, "unpublished")
 	dir := kustomization(t, "unpublished", `
 namespace: unpublished
@@ -75,6 +76,7 @@ transformers: [../parameters]
 }
 
 func TestOneMember(t *testing.T) {
+	t.Parallel()
 	namespace(t, "single")
 	must(t, "kubectl apply -k %s", kustomization(t, "single",
 		"namespace: single\nresources: [../base]\ncomponents: [../components/members-1]\ntransformers: [../parameters]\n"))
@@ -106,6 +108,7 @@ func TestIPv6(t *testing.T) {
 // A Secret with the same keys as one from cert-manager, with the names from the overlay's
 // Certificate.
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	namespace(t, "tls")
 	dir := kustomization(t, "secure",
 		"namespace: tls\nresources: [../base]\ncomponents: [../components/tls, ../components/heal, ../components/backup-volume]\n"+
@@ -337,6 +340,7 @@ func (now memberList) voters(want int, lost string, before memberList) error {
 // TestHeal: a volume is lost, and the member comes back automatically with another ID. Then
 // the cluster grows from three to five by changing one number. A sidecar promotes the members.
 func TestHeal(t *testing.T) {
+	t.Parallel()
 	const ns = "heal"
 	namespace(t, ns)
 	overlay := func(name, components string) string {
@@ -386,6 +390,7 @@ transformers: [../parameters]
 // be read again; a watch of the old cluster gets an error and must read again, and a lease is
 // kept.
 func TestDisaster(t *testing.T) {
+	t.Parallel()
 	const ns = "disaster"
 	namespace(t, ns)
 	apply := func(more string) {
