@@ -187,26 +187,14 @@ func TestNamed(t *testing.T) {
 	must(t, claim, "alfa", "bravo")
 	must(t, claim, "bravo", "alfa")
 	for member, other := range map[string]string{"alfa": "bravo", "bravo": "alfa"} {
-		// A restart asks DNS for two seconds and does not depend on it. If the records of
-		// starting pods appear later, the swap is not noticed; then the pod starts again.
-		want := fmt.Sprintf("discovery names %s for this address, but the data belongs to %s", member, other)
-		for try, noticed := 1, false; !noticed; try++ {
-			eventually(t, time.Minute, "etcdinit of "+member+" waits or has ended", func() error {
-				p := byHost(pods(t, "named"))[member]
-				status, _ := p.refusal()
-				said, err := sh(t, "kubectl -n named logs -c etcdinit "+p.Metadata.Name)
-				switch {
-				case status == -1 && strings.Contains(said, want):
-					noticed = true
-				case status == 0 && try <= 5:
-					t.Logf("%s: DNS came too late for the guard, try %d: %s", member, try, said)
-					must(t, "kubectl -n named delete pod -l etcd-member=%s", member)
-				default:
-					return errors.Join(fmt.Errorf("status %d: %s", status, said), err)
-				}
-				return nil
-			})
-		}
+		eventually(t, time.Minute, member+" waits because of the other's data", func() error {
+			p := byHost(pods(t, "named"))[member]
+			status, _ := p.refusal()
+			if log := logs(t, "named", p.Metadata.Name); status != -1 || !strings.Contains(log, "but the data belongs to "+other) {
+				return fmt.Errorf("status %d: %s", status, log)
+			}
+			return nil
+		})
 	}
 	// After the correction everything works, with the data.
 	must(t, "kubectl -n named scale deployment etcd-alfa etcd-bravo --replicas=0 && kubectl -n named wait --for=delete pod -l 'etcd-member "+
