@@ -15,7 +15,8 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// A restart and verify refuse an etcd that skips a minor or is older than the data.
+// A restart and verify refuse an etcd that skips a minor or is older than the data. An older version that
+// was only typed is a warning.
 func TestRestartWithAnotherMinor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 1})
@@ -24,7 +25,10 @@ func TestRestartWithAnotherMinor(t *testing.T) {
 	etcd, h := c.start("3.5")[0], c.hosts[0]
 	c.clusterVersion("3.5")
 	etcd.Stop()
-	for version, hint := range map[string]string{"3.7.0": "to 3.6, then to 3.7", "3.4.37": "install etcd 3.5"} {
+	h.Write("old-etcd", "#!/bin/sh\necho 'etcd Version: 3.4.37'\n")
+	h.MustRun("chmod", "+x", "old-etcd")
+	oldEtcd := h.Path("old-etcd")
+	for version, hint := range map[string]string{"3.7.0": "to 3.6, then to 3.7", oldEtcd: "install etcd 3.5"} {
 		for _, args := range [][]string{c.initArgs(), {"verify", "--config-file", "etcd.yaml"}} {
 			if r := h.WantStatus(20, etcdinit, append(args, "--etcd-version", version)...); !strings.Contains(r.Stderr, hint) {
 				t.Errorf("%s with etcd %s: want %q in:\n%s", args[0], version, hint, r.Stderr)
@@ -33,6 +37,12 @@ func TestRestartWithAnotherMinor(t *testing.T) {
 		h.MustRun(etcdinit, c.initArgs("--etcd-version", version, "--restart-check", "off")...)
 	}
 	h.MustRun(etcdinit, c.initArgs("--etcd-version", "3.6.16")...)
+
+	const typed, warning = "--etcd-version=3.4.37", "--etcd-version is 3.4.37"
+	wantEnd(t, h.Run(etcdinit, c.initArgs(typed)...), 0, warning)
+	wantEnd(t, h.Run(etcdinit, "verify", "--config-file", "etcd.yaml", typed), 0, warning)
+	wantEnd(t, h.Run(etcdinit, "exec", "--size=1", typed, "--", oldEtcd, "--config-file", "etcd.yaml"), 0, warning)
+	wantEnd(t, h.Run(etcdinit, "exec", "--size=1", "--", oldEtcd, "--config-file", "etcd.yaml"), 20, "install etcd 3.5")
 }
 
 // A log that was put back from an older copy is refused up to etcd 3.5. From 3.6 on, a crash can leave

@@ -57,7 +57,7 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if err != nil {
 		return err
 	}
-	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
+	a.readEtcdVersion(c, o)
 	etcd, err := a.execIfUnmanaged(c, o, program)
 	if err != nil {
 		return err

@@ -79,7 +79,7 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 	if o.configOut != "" {
 		etcd.SetDefaultLogLevel(a.etcdLogLevel)
 	}
-	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
+	a.readEtcdVersion(c, o)
 	cfg, err := a.initConfig(c, o, etcd, nil)
 	if err != nil {
 		return err

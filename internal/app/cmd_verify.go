@@ -12,7 +12,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
-	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -62,7 +61,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	if err != nil {
 		return err
 	}
-	o.etcdVersion = setup.ReadVersion(c.Context, o.etcdVersion, a.Environ, a.log)
+	a.readEtcdVersion(c, &o.startOptions)
 	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
 	if err == nil {
 		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: o.etcdVersion, Deep: o.deep})
@@ -73,7 +72,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 	if err = diagnosis.CheckIntact(state); err != nil {
 		return err
 	}
-	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, state)
+	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, o.versionTyped, state)
 	for _, m := range append(restartcheck.Expiry(etcd), findings...) {
 		m.Warn(a.log)
 	}

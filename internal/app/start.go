@@ -30,6 +30,7 @@ type startOptions struct {
 	enableAuth   bool
 	restartCheck string
 	etcdVersion  string
+	versionTyped bool // The flag's value was a number. readEtcdVersion sets this.
 	volume       volumeOptions
 	restore      restoreOptions
 	envFile      string
@@ -171,6 +172,13 @@ func (o *startOptions) etcdVersionFlag() cli.Flag {
 	}
 }
 
+// readEtcdVersion replaces the value of --etcd-version by the version that it stands for.
+func (a *app) readEtcdVersion(c *cli.Context, o *startOptions) {
+	given := o.etcdVersion
+	o.etcdVersion = setup.ReadVersion(c.Context, given, a.Environ, a.log)
+	o.versionTyped = given != "" && o.etcdVersion == given
+}
+
 // initConfig reads the settings of init, exec and verify. command is etcd's command line, or nil. A
 // member with data needs none of those for a bootstrap, a join or a restore, so the agent decides what
 // a problem with them means. It also decides about the objections to etcd's configuration.
@@ -191,6 +199,7 @@ func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config,
 		Node:          node,
 		Report:        a.report.Path,
 		EtcdVersion:   o.etcdVersion,
+		VersionTyped:  o.versionTyped,
 		Owner:         owner,
 		RequireMark:   marker,
 		EnableAuth:    o.enableAuth,

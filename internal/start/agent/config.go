@@ -40,6 +40,7 @@ type Config struct {
 
 	// For a directory with data.
 	RestartCheck decision.RestartCheck
+	VersionTyped bool // EtcdVersion is a number in --etcd-version, which may be out of date.
 
 	// CheckSeeding, if set, checks the settings below, which a member with data does not need. They are
 	// used only after it has passed.

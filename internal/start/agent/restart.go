@@ -108,7 +108,7 @@ func (a *agent) checkDisk() error {
 	if state.Kind != seed.Valid {
 		return nil
 	}
-	warnings, err := restartcheck.CheckEtcd(a.Etcd, a.EtcdVersion, state)
+	warnings, err := restartcheck.CheckEtcd(a.Etcd, a.EtcdVersion, a.VersionTyped, state)
 	a.warnOfAll(warnings)
 	return err
 }

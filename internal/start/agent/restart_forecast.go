@@ -164,6 +164,8 @@ func (c *Config) joinObstacle(state *seed.State) (forecast.Obstacle, string) {
 		return forecast.LoginDenied, denial.Cause
 	case c.EtcdVersion == "" && join.RequiresVersion(state.ClusterVersion):
 		return forecast.NeedsVersion, "joining a cluster of etcd 3.4 requires --etcd-version"
+	case c.VersionTyped && etcdconf.Older(c.EtcdVersion, state.ClusterVersion):
+		return forecast.NeedsVersion, "--etcd-version is older than the cluster"
 	case denial.Cause != "":
 		return forecast.ChangeDenied, denial.Cause
 	}

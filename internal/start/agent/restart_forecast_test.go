@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // TestForecastResolvesAliasAfterSlowPeers: the time that unreachable peers take is not discovery's.
@@ -49,4 +50,17 @@ func TestForecastResolvesAliasAfterSlowPeers(t *testing.T) {
 			t.Errorf("the forecast is %+v: %s", n.Early, n.Cause)
 		}
 	})
+}
+
+// A member starts with a typed version that is out of date, but its empty successor could not join.
+func TestForecastWithOutdatedVersion(t *testing.T) {
+	t.Parallel()
+	other := seed.Member{ID: 2, PeerURLs: []string{"http://192.0.2.2:2380"}, ClientURLs: []string{"http://192.0.2.2:2379"}}
+	state := &seed.State{MemberID: 1, ClusterVersion: "3.6.0", Members: []seed.Member{other}}
+	for version, want := range map[string]forecast.Obstacle{"3.5.21": forecast.NeedsVersion, "3.6.16": forecast.NoObstacle} {
+		c := Config{EtcdVersion: version, VersionTyped: true}
+		if got, cause := c.joinObstacle(state); got != want {
+			t.Errorf("with %s, the obstacle is %v (%s), want %v", version, got, cause, want)
+		}
+	}
 }

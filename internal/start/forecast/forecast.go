@@ -61,7 +61,7 @@ const (
 	Unreachable           // no voter's client port can be reached
 	LoginDenied           // the certificate or the password is rejected
 	ChangeDenied          // the user may not change the members
-	NeedsVersion          // --etcd-version is required, and not set
+	NeedsVersion          // --etcd-version is required and not set, or is out of date
 )
 
 // Forecast is what a node would do after a loss. Its JSON form is part of the report.

@@ -12,14 +12,15 @@ import (
 )
 
 // CheckEtcd refuses an etcd that cannot run on valid data. state comes from seed.Check, and version is
-// "" if it is unknown.
-func CheckEtcd(etcd *etcdconf.Config, version string, state *seed.State) (warnings []exit.Message, err error) {
+// "" if it is unknown. typed is upgrade.Etcd's VersionTyped.
+func CheckEtcd(etcd *etcdconf.Config, version string, typed bool, state *seed.State) (warnings []exit.Message, err error) {
 	if state.DatabaseAhead > 0 {
 		warnings = append(warnings, diagnosis.DatabaseAhead(state))
 	}
-	return warnings, upgrade.Check(upgrade.Etcd{
-		Version: version, NextCompatible: etcd.NextClusterVersionCompatible(), SkipsV2Check: etcd.SkipsV2Check(),
+	stale, err := upgrade.Check(upgrade.Etcd{
+		Version: version, VersionTyped: typed, NextCompatible: etcd.NextClusterVersionCompatible(), SkipsV2Check: etcd.SkipsV2Check(),
 	}, state)
+	return append(warnings, stale...), err
 }
 
 // oldPeers returns a warning for each member whose release is too old for an upgrade to this node's etcd.

@@ -13,6 +13,9 @@
 //
 // A learner that replays the log passes through the cluster's earlier versions. etcd 3.5 neither reads
 // nor removes the storage version.
+//
+// A typed version that is older than the data is only a warning, because it may have been forgotten when
+// etcd was upgraded. An etcd that really is too old exits by itself.
 package upgrade
 
 import (
@@ -29,6 +32,8 @@ import (
 // Etcd is the etcd that will run.
 type Etcd struct {
 	Version string // "" if unknown
+	// VersionTyped is set if Version is a number in --etcd-version, and does not come from etcd itself.
+	VersionTyped bool
 	// NextCompatible is the setting next-cluster-version-compatible of etcd 3.4.
 	NextCompatible bool
 	// SkipsV2Check is set if v2-deprecation tells etcd 3.6 to ignore v2 keys.
@@ -37,24 +42,24 @@ type Etcd struct {
 
 // Check refuses an etcd that skips a minor, that is older than the data allows, or that cannot have
 // its v2 keys. Only a start of etcd 3.6 on older data reads the log for that.
-func Check(e Etcd, s *seed.State) error {
+func Check(e Etcd, s *seed.State) (warnings []exit.Message, err error) {
 	here, known := etcdconf.Minor(e.Version)
 	cluster, _ := etcdconf.Minor(s.ClusterVersion)
 	storage, _ := etcdconf.Minor(s.StorageVersion)
 	target, _ := etcdconf.Minor(s.DowngradeTarget)
 	switch {
 	case here == 6 && storage < 6 && cluster > 0 && cluster < 6 && !e.SkipsV2Check && hasV2Keys(s):
-		return v2Keys(e, s)
+		return nil, v2Keys(e, s)
 	case !known || cluster == 0: // a new cluster has version 3.0 until its members have compared theirs
-		return nil
+		return nil, nil
 	case cluster < here-1 && (s.Self == nil || !s.Self.IsLearner):
-		return skipped(e, s, cluster, here)
+		return nil, skipped(e, s, cluster, here)
 	case here >= 6 && storage > here:
-		return lowered(e, s, storage, here)
+		return olderThanData(e, s, storage, here)
 	case cluster <= here, target == here, here == 4 && cluster == 5 && e.NextCompatible:
-		return nil
+		return nil, nil
 	}
-	return lowered(e, s, cluster, here)
+	return olderThanData(e, s, cluster, here)
 }
 
 // hasV2Keys is false if the answer is unknown, because a refusal needs evidence.
@@ -91,6 +96,21 @@ func skipped(e Etcd, s *seed.State, data, here int) error {
 			"upgrade every member to " + strings.Join(path, ", then to "),
 		},
 	}
+}
+
+// olderThanData warns of a typed version, and refuses any other.
+func olderThanData(e Etcd, s *seed.State, data, here int) ([]exit.Message, error) {
+	if !e.VersionTyped {
+		return nil, lowered(e, s, data, here)
+	}
+	return []exit.Message{{
+		Msg:     fmt.Sprintf("--etcd-version is %s, but the data belongs to a 3.%d cluster", e.Version, data),
+		Details: evidence(s),
+		Hints: []string{
+			"if etcd was upgraded, set --etcd-version (ETCDINIT_ETCD_VERSION) to its version; a join or a restore needs that",
+			fmt.Sprintf("if etcd %s really runs here, it cannot start: install etcd 3.%d again", e.Version, data),
+		},
+	}}, nil
 }
 
 func lowered(e Etcd, s *seed.State, data, here int) error {

@@ -39,12 +39,21 @@ func TestCheck(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			state := &seed.State{ClusterVersion: tc.cluster, StorageVersion: tc.storage, DowngradeTarget: tc.target}
 			state.Self = &seed.Member{IsLearner: tc.learner}
-			err := Check(Etcd{Version: tc.etcd, NextCompatible: tc.next}, state)
+			_, err := Check(Etcd{Version: tc.etcd, NextCompatible: tc.next}, state)
 			if got := string(exit.ReasonOf(err)); got != tc.reason {
 				t.Fatalf("reason = %q (%v), want %q", got, err, tc.reason)
 			}
 			if err != nil && (exit.Of(err) != exit.Config || !strings.Contains(err.Error(), tc.says)) {
 				t.Errorf("got status %d and %q, want 20 and %q", exit.Of(err), err, tc.says)
+			}
+
+			warnings, err := Check(Etcd{Version: tc.etcd, VersionTyped: true, NextCompatible: tc.next}, state)
+			wantReason, wantWarnings := tc.reason, 0
+			if tc.reason == "etcd-too-old" {
+				wantReason, wantWarnings = "", 1
+			}
+			if string(exit.ReasonOf(err)) != wantReason || len(warnings) != wantWarnings {
+				t.Errorf("a typed version gives %v and %v, want the reason %q and %d warnings", err, warnings, wantReason, wantWarnings)
 			}
 		})
 	}
