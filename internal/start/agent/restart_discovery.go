@@ -51,7 +51,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 }
 
 // awaitCorrection asks discovery again while its answer conflicts with the data. Only a conclusive answer
-// ends the conflict or, with another pod's data, a stored peer. If the directory changes meanwhile,
+// ends the conflict or, with another pod's data, a running peer. If the directory changes meanwhile,
 // discovery stays unasked.
 func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source discovery.Provider, finding restartcheck.Finding) error {
 	final := time.Now().Add(max(finding.Conflict.Lasts, peerset.MinRecheck))
@@ -117,11 +117,11 @@ func (a *agent) acceptWithoutSource(n restartcheck.Node, finding restartcheck.Fi
 }
 
 func (a *agent) otherPodCheck(n restartcheck.Node) restartcheck.OtherPodCheck {
-	askStored := func() barrier.View {
-		view, _ := a.askOrWarn(a.plan, a.restart.Seen) // A failure counts as no answer.
+	ask := func(plan *seed.Plan) barrier.View {
+		view, _ := a.askOrWarn(plan, a.restart.Seen) // A failure counts as no answer.
 		return view
 	}
-	return restartcheck.OtherPodCheck{Node: n, Finder: a.finder(), AskStored: askStored}
+	return restartcheck.OtherPodCheck{Node: n, Finder: a.finder(), Answer: a.restart.answer.Peers, Ask: ask}
 }
 
 // compareAnswer compares an answer of the discovery source with the data, and asks the peers if that needs them.

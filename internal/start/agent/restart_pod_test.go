@@ -245,23 +245,50 @@ func TestOwnVolumeKeepsTheOtherChecks(t *testing.T) {
 	p.restart(t, "etcd").refused(exit.Foreign, "cluster-replaced")
 }
 
+// TestPodFindsPeersThatHaveMovedToo: no stored URL answers, and discovery has only the running peer.
+func TestPodFindsPeersThatHaveMovedToo(t *testing.T) {
+	t.Parallel()
+	p := podWithVolume(t, "m1", hostsBelow(".etcd.old.svc")...)
+	p.peerLists(t, func() string { return "m1." + serviceName })
+	p.names = []string{"m2"}
+	p.dns("m2", p.lab.ip(12))
+	plugin := p.config(t).Discovery
+	p.restart(t, "etcd", func(c *Config) {
+		c.Discovery.Registry = plugin.Registry
+		c.Discovery.Source = plugin.Source
+	}).wantStart(true)
+}
+
 func TestPodListensOnItsPresentAddress(t *testing.T) {
 	t.Parallel()
-	p := podWithVolume(t, "m1", hostsBelow("."+serviceName)...)
-	p.ip = "192.0.2.1"
-	for i, name := range p.names {
-		p.dns(name, fmt.Sprintf("192.0.2.%d", 11+i))
-	}
-	p.flags = append(p.flags, etcdFlag("listen-peer-urls", "http://"+p.addr("0.0.0.0")))
-	envFile := filepath.Join(t.TempDir(), "env")
-	p.restart(t, "etcd", func(c *Config) {
-		c.RestartCheck = decision.CheckLocal // Nothing is sent to these addresses.
-		c.Handoff.ListenSelf = true
-		c.Handoff.EnvFile = envFile
-	}).ok()
-	env, err := os.ReadFile(envFile)
-	must(t, err)
-	if !strings.Contains(string(env), p.addr(p.ip)) {
-		t.Errorf("etcd does not listen on %s:\n%s", p.ip, env)
+	for name, tt := range map[string]struct {
+		domain   string
+		resolver map[string]string
+	}{
+		"a stale SRV answer": {domain: "." + serviceName},
+		"a late short name":  {domain: ".etcd"},
+		"a stale short name": {domain: ".etcd", resolver: map[string]string{"m1.etcd": "192.0.2.11"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := podWithVolume(t, "m1", hostsBelow(tt.domain)...)
+			p.hosts = tt.resolver
+			p.ip = "192.0.2.1"
+			for i, name := range p.names {
+				p.dns(name, fmt.Sprintf("192.0.2.%d", 11+i))
+			}
+			p.flags = append(p.flags, etcdFlag("listen-peer-urls", "http://"+p.addr("0.0.0.0")))
+			envFile := filepath.Join(t.TempDir(), "env")
+			p.restart(t, "etcd", func(c *Config) {
+				c.RestartCheck = decision.CheckLocal // Nothing is sent to these addresses.
+				c.Handoff.ListenSelf = true
+				c.Handoff.EnvFile = envFile
+			}).ok()
+			env, err := os.ReadFile(envFile)
+			must(t, err)
+			if !strings.Contains(string(env), p.addr(p.ip)) {
+				t.Errorf("etcd does not listen on %s:\n%s", p.ip, env)
+			}
+		})
 	}
 }

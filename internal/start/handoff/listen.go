@@ -66,9 +66,9 @@ func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfa
 		return []netip.Addr{s.Last}, ""
 	}
 	if addrs := usable(s.resolved(ctx)); len(addrs) > 0 {
-		return addrs, f.Interface
+		return s.withPodAddr(addrs), f.Interface
 	}
-	return s.ofInterface(), f.Interface
+	return s.withPodAddr(s.ofInterface()), f.Interface
 }
 
 // withoutAliases returns a filter for the addresses of the member's name. It drops loopback addresses,
@@ -129,14 +129,14 @@ func (s AddrSearch) discovered() []netip.Addr {
 	return nil
 }
 
-// withPodAddr adds the pod's present address of the same family, because a cache may have its previous one.
-func (s AddrSearch) withPodAddr(discovered []netip.Addr) []netip.Addr {
+// withPodAddr adds the pod's present address of the same family, because its record may be late or stale.
+func (s AddrSearch) withPodAddr(known []netip.Addr) []netip.Addr {
 	for _, addr := range s.Finder.OwnPod.Addrs {
-		if addr.Is4() == discovered[0].Is4() {
-			return append(discovered, addr)
+		if len(known) == 0 || addr.Is4() == known[0].Is4() {
+			return append(known, addr)
 		}
 	}
-	return discovered
+	return known
 }
 
 // configured returns the address at which etcd's configuration has the peers connect, if there is only one.

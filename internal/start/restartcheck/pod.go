@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/podname"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -66,8 +67,10 @@ func (n Node) sharesPodURL(discovered []string) bool {
 type OtherPodCheck struct {
 	Node
 	Finder *peerset.Finder
-	// AskStored asks the members at their stored URLs.
-	AskStored func() barrier.View
+	// Answer has the peers of initial-cluster or of the last answer, even a partial one.
+	Answer []discovery.Peer
+	// Ask asks the members of a plan once.
+	Ask func(*seed.Plan) barrier.View
 }
 
 // WithSource returns the Finding that replaces f, which compares the data only with the answer l.
@@ -76,14 +79,14 @@ func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Find
 	if f.Discovered == decision.DiscoveredSelf || l.NamesStored || (conflicts && c.wrongScheme()) {
 		return f
 	}
-	stored := c.AskStored()
+	running := c.runningAt(c.Facts.Plan)
 	switch {
-	case c.listedAtPod(stored):
+	case c.listedAtPod(running):
 		return c.movedHere(f)
 	case conflicts, c.keepsOldNames(ctx, l):
 		return f
 	}
-	f = c.podConflict(stored)
+	f = c.podConflict(running)
 	if !c.Dry {
 		f.waitUntilTimeout()
 	}
@@ -93,19 +96,31 @@ func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Find
 // WithoutSource is WithSource for a node that has no answer to wait for. initial-cluster cannot show that
 // the member has moved, because a clone has the same list.
 func (c OtherPodCheck) WithoutSource(ctx context.Context, f Finding) Finding {
-	stored := c.AskStored()
+	running := c.runningAt(c.Facts.Plan)
 	switch {
-	case c.listedAtPod(stored):
+	case c.listedAtPod(running):
 		return c.movedHere(f)
 	case f.Discovered == decision.DiscoveredAsOther, c.resolvesToPod(ctx):
 		return f
 	}
-	return c.podConflict(stored)
+	return c.podConflict(running)
 }
 
-// listedAtPod reports whether a running member lists this one under this pod's name and namespace.
-func (c OtherPodCheck) listedAtPod(stored barrier.View) bool {
-	return slices.ContainsFunc(Running(c.Node, stored), func(p barrier.PeerView) bool {
+// runningAt returns the running members at the URLs of a plan, including those of the plan's own member.
+func (c OtherPodCheck) runningAt(plan *seed.Plan) []barrier.PeerView {
+	view := c.Ask(plan)
+	return append(Running(c.Node, view), Original(c.Node, view)...)
+}
+
+// listedAtPod reports whether a running member lists this one under this pod's name and namespace. If no
+// stored URL has answered, the peers may have moved too, so those of the answer are asked.
+func (c OtherPodCheck) listedAtPod(running []barrier.PeerView) bool {
+	if len(running) == 0 && len(c.Answer) > 0 {
+		if plan, err := seed.New(peerset.Set{Peers: c.Answer}.Spec(c.Dir, c.Etcd)); err == nil {
+			running = c.runningAt(plan)
+		}
+	}
+	return slices.ContainsFunc(running, func(p barrier.PeerView) bool {
 		entry, _ := c.entryAt(p)
 		return anyHost(entry.PeerURLs, c.Pod.HasNameAndNamespace)
 	})
@@ -135,7 +150,7 @@ func (c OtherPodCheck) resolvesToPod(ctx context.Context) bool {
 }
 
 // podConflict is the conflict that an answer with this pod's name would show.
-func (c OtherPodCheck) podConflict(stored barrier.View) Finding {
+func (c OtherPodCheck) podConflict(running []barrier.PeerView) Finding {
 	self := *c.State.Self
 	wanted := seed.Member{Name: c.Pod.Name(), PeerURLs: c.withPodHost(self.PeerURLs, c.Pod.IsOtherPod)}
 	storedHost := hosturl.Canonical(hosturl.FirstHost(self.PeerURLs))
@@ -143,14 +158,9 @@ func (c OtherPodCheck) podConflict(stored barrier.View) Finding {
 		wanted.Name = self.Name
 	}
 	comparison := seed.Comparison{StoredSelf: self, Wanted: wanted}
-	running := append(Running(c.Node, stored), Original(c.Node, stored)...)
 
 	f := Finding{Discovered: decision.DiscoveredAsOther}
 	f.Mismatch = c.Facts.ForeignData(comparison, c.planOf(wanted), false, running)
-	someStayed := slices.ContainsFunc(c.State.Members, func(m seed.Member) bool { return !c.inOtherNamespace(m) })
-	if len(running) == 0 && !someStayed && wanted.Name == self.Name {
-		f.Mismatch = c.Facts.AllMoved(comparison)
-	}
 	f.Conflict.Wait = progress.Wait{For: waitForDNS, Cause: "this pod is " + c.Pod.Host + ", but the data belongs to " + storedHost}
 	return f
 }
