@@ -119,7 +119,7 @@ func (a *agent) mustNotBootstrap() bool {
 	return a.expectsCluster(a.state)
 }
 
-// chooseMembers applies the table of members to a snapshot that was just read. snapshot is the zero
+// chooseMembers applies restore.Settings.Members to a snapshot that was just read. snapshot is the zero
 // value if the location is empty and the cluster may start without one.
 func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	m := &a.restoreList

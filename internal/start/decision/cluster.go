@@ -70,7 +70,7 @@ type Ownership struct {
 }
 
 // OwnCluster decides which running cluster an empty node belongs to. No other cluster is joined or
-// changed. The first case that applies decides, in the order of the table in docs/design/join.md.
+// changed. The first case that applies decides, in the order of the list in docs/design/join.md.
 func OwnCluster(e *Evidence) Ownership {
 	listed := etcdAnswers(e.Listed)
 	learned := etcdAnswers(e.Learned)

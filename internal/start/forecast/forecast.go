@@ -2,7 +2,7 @@
 // disks. It does no I/O.
 //
 // Package agent runs an empty node's own checks first, and passes their result in Node. This package
-// covers the rest of the start. It runs the decision table and the table of restored members, but builds
+// covers the rest of the start. It runs the decision table and restore.Settings.Members, but builds
 // their input from the stored members. Keep that in step with agent.input. TestForecastDifferential
 // compares both with real starts.
 package forecast

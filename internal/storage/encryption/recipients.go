@@ -1,5 +1,5 @@
 // Package encryption encrypts and decrypts snapshots in the format of age, and reads the keys for
-// that. No message contains a part of a key. docs/design/backup.md has the rules.
+// that. No message contains a part of a key. docs/design/backup.md has the format and its limits.
 package encryption
 
 import (
