@@ -261,10 +261,7 @@ func barrierPlan(plan *seed.Plan) barrier.Plan {
 
 // checkOwnCert reports at once what is wrong with this member's own certificate.
 func (a *agent) checkOwnCert() {
-	host := hosturl.FirstHost(a.plan.Self.PeerURLs)
-	for _, finding := range peertls.CheckOwnCert(a.peerTLS(a.EtcdVersion), host, time.Now()) {
-		a.warn("this member's own peer certificate: " + finding)
-	}
+	a.warnOfOwnCert(a.plan.Self.PeerURLs)
 	if list := a.Etcd.PeerTLS.CRLFile; list != "" && a.EtcdVersion == "" && peertls.IsPEMCRL(list) {
 		a.warnOf(exit.Message{
 			Msg:   "peer-crl-file " + list + " is in PEM, with which etcd 3.6 and later refuse every peer",
@@ -273,6 +270,14 @@ func (a *agent) checkOwnCert() {
 	}
 	if a.peerTLS(a.EtcdVersion).Unchecked() {
 		a.warn("auto-tls for peers: no certificate is checked, so every host that reaches the peer port can claim to be a peer")
+	}
+}
+
+// warnOfOwnCert reports why the peers would reject this member's certificate at these URLs.
+func (a *agent) warnOfOwnCert(peerURLs []string) {
+	host := hosturl.FirstHost(peerURLs)
+	for _, finding := range peertls.CheckOwnCert(a.peerTLS(a.EtcdVersion), host, time.Now()) {
+		a.warn("this member's own peer certificate: " + finding)
 	}
 }
 

@@ -110,6 +110,9 @@ func (a *agent) checkDisk() error {
 	}
 	warnings, err := restartcheck.CheckEtcd(a.Etcd, a.EtcdVersion, a.VersionTyped, state)
 	a.warnOfAll(warnings)
+	if err == nil && state.Self != nil {
+		a.warnOfOwnCert(state.Self.PeerURLs)
+	}
 	return err
 }
 
