@@ -80,6 +80,7 @@ func TestReport(t *testing.T) {
 	unstarted := func(s *survey) { s.list.Members[2].Name, s.list.Members[2].ClientURLs = "", nil }
 	undiscovered := func(s *survey) { s.Peers = s.Peers[:2] }
 	moved := func(s *survey) { s.Peers[2].PeerURLs = []string{"http://[2001:db8::1]:2380"} }
+	secured := func(s *survey) { s.Peers[2].PeerURLs = []string{"https://c:2380"} }
 	partial := func(s *survey) { s.DiscoveryErr = errors.New("two peers") }
 	connected := observe("c", func(o *observation) { o.leaderConnected = true })
 	noList := func(err error) change { return func(s *survey) { s.list, s.listErr = etcdclient.List{}, err } }
@@ -109,6 +110,7 @@ func TestReport(t *testing.T) {
 		{"undiscovered but needed", []change{undiscovered, failing("b", refused())}, Unknown, differ, "do not remove", remove},
 		{"undiscovered learner", []change{undiscovered, learner, failing("b", refused())}, Unknown, differ, remove, "do not"},
 		{"moved", []change{moved}, Moved, differ, "member update c --peer-urls='http://[2001:db8::1]:2380'", remove},
+		{"another scheme", []change{secured}, Moved, differ, "listen-peer-urls", remove},
 		{"moved learner", []change{moved, learner}, Moved, differ, remove, "member update"},
 		{"another cluster", []change{func(s *survey) { s.Peers = []discovery.Peer{{Name: "x"}} }}, Unknown, differ, "another cluster", remove},
 		{"unstarted voter", []change{unstarted, down}, Unstarted, differ, remove, "cannot ask"},

@@ -265,7 +265,15 @@ func (s *survey) moved(p discovery.Peer, m etcdclient.Member) Row {
 	if m.IsLearner { // many releases of etcd mishandle the update of a learner, see etcdclient.Client.Touch
 		return row.with(Moved, why, "correct discovery, or remove the learner and let it join again:").run(s.removal(m))
 	}
-	return row.with(Moved, why, "correct discovery, or change the URL in the cluster:").run(fixcmd.Update(s.etcdctl(), row.ID, p.PeerURLs))
+	hint := "correct discovery, or change the URL in the cluster:"
+	if usesTLS(p.PeerURLs) != usesTLS(m.PeerURLs) { // The update alone would cut the member off.
+		hint = "once all members have peer certificates, take one at a time: change its listen-peer-urls, run this, and restart it:"
+	}
+	return row.with(Moved, why, hint).run(fixcmd.Update(s.etcdctl(), row.ID, p.PeerURLs))
+}
+
+func usesTLS(urls []string) bool {
+	return slices.ContainsFunc(urls, func(u string) bool { return strings.HasPrefix(u, "https://") })
 }
 
 func (s *survey) missing(p discovery.Peer) Row {

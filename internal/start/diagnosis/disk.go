@@ -226,16 +226,20 @@ func SchemeMismatch(stored *seed.Member, scheme string) string {
 }
 
 // SchemeRefusal is final if an etcd of the cluster has answered, and has no new URL for this member.
-// evidence is from SchemeMismatch.
-func SchemeRefusal(evidence string, running []barrier.PeerView) *exit.Error {
+// evidence is from SchemeMismatch. newURLs are those for the printed update, or nil if none is safe.
+func (f *Facts) SchemeRefusal(evidence string, running []barrier.PeerView, newURLs []string) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonPeerScheme, Msg: "peer TLS was switched on or off, but this member's peer URL was not changed",
 		Details: []string{evidence}, Note: unchanged,
-		Hints: []string{"undo that change of the configuration, and follow etcd's documentation to switch between http and https"},
+		Hints: []string{"to start with the stored URL, undo that change of the configuration"},
 	}
-	if len(running) == 0 {
+	switch {
+	case len(running) == 0:
 		e.Status = exit.Disagree
 		e.Note = "No other member answers, so it is unknown whether the cluster has a new URL. " + unchanged
+	case len(newURLs) > 0:
+		e.Hints = append(e.Hints, "to switch, check that the other members run with peer certificates, then update the URL and start again:")
+		e.Commands = []string{fixcmd.Update(f.etcdctl(running), f.State.MemberID.String(), newURLs)}
 	}
 	return e
 }

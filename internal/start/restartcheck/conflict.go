@@ -50,7 +50,7 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 	f := Finding{Discovered: decision.DiscoveredAsOther}
 	if n.wrongScheme() {
 		cause := diagnosis.SchemeMismatch(n.State.Self, n.Etcd.PeerTLS.Scheme())
-		f.Mismatch = diagnosis.SchemeRefusal(cause, running)
+		f.Mismatch = n.Facts.SchemeRefusal(cause, running, n.schemeUpdate(c, running))
 		f.Conflict.Wait = progress.Wait{For: "the running cluster", Cause: cause}
 		if len(running) == 0 { // the others may be starting, too
 			f.Conflict.Lasts = othersStart
@@ -106,17 +106,6 @@ func (n Node) allMoved(plan *seed.Plan) bool {
 		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
 	})
 	return !kept && n.Disk == decision.DiskMemberData && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
-}
-
-// wrongScheme reports whether the peers cannot reach this member, because etcd now listens with TLS and
-// its URL is http, or the reverse. A cluster of one has no peers.
-func (n Node) wrongScheme() bool {
-	if !n.hasStoredPeers() {
-		return false
-	}
-	stored := n.State.Self.PeerURLs
-	prefix := n.Etcd.PeerTLS.Scheme() + "://"
-	return len(stored) > 0 && !slices.ContainsFunc(stored, func(u string) bool { return strings.HasPrefix(u, prefix) })
 }
 
 // addressOf reports whether each stored URL has an address and the port of a discovered peer.

@@ -66,14 +66,17 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		n.Log.Info(movedMessage, zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
 		return isSelf(l.Found)
 	case n.hasOldURL(c, l.Found):
-		return isSelf(l.Found, exit.Message{
+		warning := exit.Message{
 			Msg: "this member's stored peer URL differs from the discovered one",
 			Details: []string{
 				exit.Detail("stored", strings.Join(c.StoredSelf.PeerURLs, ",")),
 				exit.Detail("discovered", strings.Join(l.Plan.Self.PeerURLs, ",")),
 			},
 			Hints: []string{"when the cluster runs, update the URL: " + n.Facts.UpdateOwnURLs(l.Plan.Self.PeerURLs)},
-		})
+		}
+		return isSelf(l.Found, n.withListenerHint(warning, l.Plan.Self.PeerURLs))
+	case !n.wrongScheme() && n.sharesPodURL(swapScheme(l.Plan.Self.PeerURLs)):
+		return isSelf(l.Found, n.withListenerHint(n.Facts.Renamed(l.Plan.Self.PeerURLs), l.Plan.Self.PeerURLs))
 	}
 	return n.conflict(c, l, running)
 }
@@ -191,27 +194,20 @@ func (n Node) moved(running []barrier.PeerView, plan *seed.Plan) bool {
 }
 
 // hasOldURL reports whether the data is this member's, and only its peer URL is an old one. That URL has
-// the member's address instead of its name or, in a cluster of one, the other scheme. If discovery has no
-// other node either, any URL will do: no peer uses it, and only a running member can update it.
+// the other scheme, or the member's address instead of its name. If neither the data nor discovery has
+// another node, any URL will do: no peer uses it, and only a running member can update it.
 func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
-	if c.StoredSelf.Name != c.Wanted.Name || n.wrongScheme() {
+	isMember := n.Disk == decision.DiskMemberData
+	switch {
+	case n.wrongScheme():
+		return false
+	case isMember && onlySchemeDiffers(c):
+		return true
+	case c.StoredSelf.Name != c.Wanted.Name:
 		return false
 	}
-	if addressOf(c.StoredSelf.PeerURLs, found.Peer()) {
-		return true
-	}
 	alone := len(n.State.Members) == 1 && len(found.Peers) == 1 && !n.State.PackageDefault
-	return n.Disk == decision.DiskMemberData && (alone || schemeSwapped(c.StoredSelf.PeerURLs, c.Wanted.PeerURLs))
-}
-
-// schemeSwapped reports whether the URLs have the same hosts and ports, and http for https or the reverse.
-func schemeSwapped(stored, wanted []string) bool {
-	swap := strings.NewReplacer("http://", "https://", "https://", "http://")
-	swapped := make([]string, 0, len(stored))
-	for _, u := range stored {
-		swapped = append(swapped, swap.Replace(u))
-	}
-	return hosturl.Same(swapped, wanted)
+	return (isMember && alone) || addressOf(c.StoredSelf.PeerURLs, found.Peer())
 }
 
 // differences returns the differences between the data and the discovered peers that are no reason to

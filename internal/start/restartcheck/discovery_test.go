@@ -146,11 +146,11 @@ func TestCompare(t *testing.T) {
 			want: want{other, exit.Foreign, "address-stored", ""}, lasts: ttl,
 		},
 		{
-			name: "peer TLS was switched on, and nobody runs", found: moved, change: func(n *Node) { n.Etcd.PeerTLS.AutoTLS = true },
+			name: "peer TLS was switched on, and nobody runs", found: moved, change: listenWithTLS,
 			want: want{other, exit.Disagree, "peer-scheme", ""}, lasts: othersStart,
 		},
 		{
-			name: "peer TLS was switched on here only", found: moved, listedAt: "m1", change: func(n *Node) { n.Etcd.PeerTLS.AutoTLS = true },
+			name: "peer TLS was switched on here only", found: moved, listedAt: "m1", change: listenWithTLS,
 			want: want{other, exit.Config, "peer-scheme", ""},
 		},
 	} {

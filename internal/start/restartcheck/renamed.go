@@ -27,7 +27,8 @@ func Renamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding
 	if n.machinesAtStoredURLs(ctx, l.Found, resolve) <= len(l.Found.Peers)/2 {
 		return Finding{}, false
 	}
-	return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs)), true
+	discovered := l.Plan.Self.PeerURLs
+	return isSelf(l.Found, n.withListenerHint(n.Facts.Renamed(discovered), discovered)), true
 }
 
 // machinesAtStoredURLs counts the discovered nodes to which the stored URLs lead. It returns 0 unless
@@ -104,12 +105,13 @@ func (h hostAddrs) nodesOf(m seed.Member, peers []discovery.Peer) (nodes []int) 
 	return nodes
 }
 
-// leadsTo reports whether a stored URL has the scheme, the port and an address of a discovered peer.
+// leadsTo reports whether a stored URL has the port and an address of a discovered peer. The scheme does not
+// count, because discovery answers with https as soon as this node has certificates.
 func (h hostAddrs) leadsTo(stored string, p discovery.Peer) bool {
 	u, ok := hosturl.Split(stored)
 	sameListener := slices.ContainsFunc(p.PeerURLs, func(raw string) bool {
 		discovered, _ := hosturl.Split(raw)
-		return discovered.Scheme == u.Scheme && discovered.Port == u.Port
+		return discovered.Port == u.Port
 	})
 	return ok && sameListener && slices.ContainsFunc(h[u.Host], func(addr netip.Addr) bool { return slices.Contains(p.Addrs, addr) })
 }

@@ -41,8 +41,11 @@ func TestRenamed(t *testing.T) {
 		{name: "another stored name at this node", found: "m2=a m1=b m3=c", hosts: same},
 		{name: "the stored URL at another node", found: "a m1 c", hosts: same},
 		{name: "another port", hosts: same, change: func(_ *Node, f *peerset.Set) { f.Peers[0].PeerURLs = []string{"http://a:2480"} }},
-		{name: "another scheme", hosts: same, change: func(_ *Node, f *peerset.Set) { f.Peers[0].PeerURLs = []string{"https://a:2380"} }},
-		{name: "peer TLS was switched on", hosts: same, change: func(n *Node, _ *peerset.Set) { n.Etcd.PeerTLS.AutoTLS = true }},
+		{name: "certificates and an http listener", hosts: same, want: true, change: func(n *Node, f *peerset.Set) {
+			n.Etcd.PeerTLS.AutoTLS = true
+			*f = overTLS(*f)
+		}},
+		{name: "peer TLS was switched on", hosts: same, change: func(n *Node, _ *peerset.Set) { listenWithTLS(n) }},
 		{name: "a pending seed", hosts: same, change: func(n *Node, _ *peerset.Set) { n.Disk = decision.DiskPending }},
 		{name: "a package's cluster", hosts: same, change: func(n *Node, _ *peerset.Set) { n.State.PackageDefault = true }},
 	} {

@@ -1,0 +1,72 @@
+package restartcheck
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// wrongScheme reports whether the peers cannot reach this member, because etcd now listens with TLS and
+// its URL is http, or the reverse. A cluster of one has no peers.
+func (n Node) wrongScheme() bool {
+	if !n.hasStoredPeers() {
+		return false
+	}
+	stored := n.State.Self.PeerURLs
+	return len(stored) > 0 && !hasScheme(stored, n.Etcd.PeerTLS.Scheme()) && !n.listensFor(stored)
+}
+
+// listensFor reports whether a peer listener has the scheme of one of the URLs. etcd serves an http
+// listener without TLS, even if it has certificates.
+func (n Node) listensFor(urls []string) bool {
+	return slices.ContainsFunc(n.Etcd.PeerListeners(), func(l etcdconf.Listener) bool { return hasScheme(urls, l.Scheme) })
+}
+
+func hasScheme(urls []string, scheme string) bool {
+	return slices.ContainsFunc(urls, func(u string) bool { return strings.HasPrefix(u, scheme+"://") })
+}
+
+// swapScheme returns the URLs with http for https, and the reverse.
+func swapScheme(urls []string) []string {
+	swap := strings.NewReplacer("http://", "https://", "https://", "http://")
+	swapped := make([]string, 0, len(urls))
+	for _, u := range urls {
+		swapped = append(swapped, swap.Replace(u))
+	}
+	return swapped
+}
+
+// onlySchemeDiffers reports whether the stored and the discovered URLs have the same hosts and ports.
+func onlySchemeDiffers(c seed.Comparison) bool {
+	return hosturl.Same(swapScheme(c.StoredSelf.PeerURLs), c.Wanted.PeerURLs)
+}
+
+// schemeUpdate returns the URLs to which the running cluster can safely update this member, or nil. With any
+// difference beside the scheme, the disk may be a copy or another node's, and an update would cut off the real member.
+func (n Node) schemeUpdate(c seed.Comparison, running []barrier.PeerView) []string {
+	if !onlySchemeDiffers(c) {
+		return nil
+	}
+	for _, p := range running {
+		entry, _ := n.entryAt(p)
+		if p.Member.ID == entry.ID || !hosturl.Same(entry.PeerURLs, c.StoredSelf.PeerURLs) {
+			return nil
+		}
+	}
+	return c.Wanted.PeerURLs
+}
+
+// withListenerHint completes a warning that advises an update to these URLs. If no listener has their scheme,
+// the update alone would cut the member off.
+func (n Node) withListenerHint(m exit.Message, urls []string) exit.Message {
+	if !n.listensFor(urls) {
+		m.Hints = slices.Insert(m.Hints, 0,
+			"give all members their certificates first; then change listen-peer-urls and the URL together, on one member at a time")
+	}
+	return m
+}
