@@ -78,7 +78,7 @@ func (a *app) runExec(c *cli.Context, o *startOptions) error {
 	if err := setup.CheckLaunch(&cfg, command, a.Environ); err != nil {
 		return err
 	}
-	cfg.Handoff.Check = func(h etcdconf.Handoff) error {
+	cfg.Handoff.CheckLaunch = func(h etcdconf.Handoff) error {
 		// The name of the resolved file does not matter for this check.
 		_, _, err := cfg.Etcd.Exec(h, command, a.Environ, "/dev/null")
 		return err

@@ -73,13 +73,13 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 		return err
 	}
 	findings, err := restartcheck.CheckEtcd(etcd, o.etcdVersion, o.versionTyped, state)
-	for _, m := range append(restartcheck.Expiry(etcd), findings...) {
+	for _, m := range append(restartcheck.CertExpiryWarnings(etcd), findings...) {
 		m.Warn(a.log)
 	}
 	if err != nil {
 		return err
 	}
-	var checked agent.Checked
+	var checked agent.CheckResult
 	switch {
 	case state.Kind != seed.Valid:
 	case !o.discovery.hasSource(etcd):

@@ -25,7 +25,7 @@ func (o *startOptions) readJoin(cfg *agent.Config) error {
 	switch o.feed {
 	case "", feedAuto:
 	case feedOff:
-		cfg.NoCopy = true
+		cfg.NoDatabaseCopy = true
 	default:
 		err = errors.Join(err, fmt.Errorf("--feed %q is not auto or off", o.feed))
 	}

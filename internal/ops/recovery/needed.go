@@ -125,7 +125,7 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	if len(plan.Members) == 0 {
 		return "", nil
 	}
-	view, err := node.Ask(ctx, plan)
+	view, err := node.ProbeOnce(ctx, plan)
 	if err != nil {
 		return "", err
 	}

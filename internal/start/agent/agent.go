@@ -25,25 +25,25 @@ type agent struct {
 	listens bool // the run opens the peer port, and waits for discovery to correct its answer
 
 	// The data directory.
-	state    *seed.State                // when it was last examined
-	examined atomic.Pointer[seed.State] // a copy of state for the goroutines that answer peers
-	disk     decision.Disk              // the kind of directory that state describes
-	seeded   bool                       // this run has written the seed
-	released bool                       // this run has removed the pending marker
+	state       *seed.State                // when it was last examined
+	sharedState atomic.Pointer[seed.State] // a copy of state for the goroutines that answer peers
+	disk        decision.Disk              // the kind of directory that state describes
+	seeded      bool                       // this run has written the seed
+	released    bool                       // this run has removed the pending marker
 
 	// The members.
-	list    memberList
-	found   *peerset.Set     // discovery's last complete answer with this node in it, or nil
-	plan    *seed.Plan       // the seed that an empty directory would get, or that a pending one has
-	stored  bool             // plan comes from the directory, not from discovery
-	watcher *peerset.Watcher // repeats discovery while the agent waits
-	// watched is the finder of the watcher's goroutine. It is a copy, because the loop changes the list.
-	watched atomic.Pointer[peerset.Finder]
+	list         memberList
+	discovered   *peerset.Set     // discovery's last complete answer with this node in it, or nil
+	plan         *seed.Plan       // the seed that an empty directory would get, or that a pending one has
+	planFromDisk bool             // plan comes from the directory, not from discovery
+	watcher      *peerset.Watcher // repeats discovery while the agent waits
+	// watcherFinder is the finder of the watcher's goroutine. It is a copy, because the loop changes the list.
+	watcherFinder atomic.Pointer[peerset.Finder]
 
 	// The peers.
-	barrier  *barrier.Barrier // nil while peers get no answer
-	withheld atomic.Bool      // a peer was denied an answer, so the barrier must be opened again
-	port     peerPort
+	barrier        *barrier.Barrier // nil while peers get no answer
+	answerWithheld atomic.Bool      // a peer was denied an answer, so the barrier must be opened again
+	port           peerPort
 	lastRound
 
 	// Each path has its own state, which is declared in the files with its name.
@@ -51,7 +51,7 @@ type agent struct {
 	restart     restartState
 	restore     restoreState
 	join        joinState
-	own         ownCluster     // list_cluster.go
+	ownCluster  ownCluster     // list_cluster.go
 	restoreList restoreMembers // list_restore.go
 	dryRun      dryResult
 
@@ -59,19 +59,19 @@ type agent struct {
 	rule            decision.Rule // the rule that made the last decision
 	outputsWritable bool          // all output files were found writable
 	seeding         seedingCheck
-	limit           timeLimit
+	timeLimit       timeLimit
 	waits           waitState
 	journal
 }
 
 func newAgent(cfg Config) *agent {
 	last := &lastWait{}
-	cfg.OnWait = last.before(cfg.OnWait)
+	cfg.OnWait = last.recordThen(cfg.OnWait)
 	cfg.Log = logonce.Wrap(cfg.Log)
 	cfg.Commands.Etcd = cfg.Etcd
 	cfg.Commands.Exec = cfg.Handoff.Exec()
 	if cfg.dir == nil {
-		cfg.dir = thisDisk()
+		cfg.dir = hostDisk()
 	}
 	if cfg.clock == nil {
 		cfg.clock = boottime.Now
@@ -84,11 +84,11 @@ func agentWith(cfg Config, last *lastWait) *agent {
 	return &agent{
 		Config:      cfg,
 		listens:     !cfg.dry,
-		list:        memberList{entries: cfg.Discovery.List, self: cfg.Discovery.SelfName},
+		list:        memberList{entries: cfg.Discovery.List, selfName: cfg.Discovery.SelfName},
 		restore:     restoreState{State: restore.New(cfg.Restore)},
 		restoreList: cfg.restoreMembers(),
-		limit:       timeLimit{unlimited: context.Background()},
-		waits:       waitState{reported: last, since: make(map[string]progress.Row)},
+		timeLimit:   timeLimit{unlimited: context.Background()},
+		waits:       waitState{reported: last, peerRows: make(map[string]progress.Row)},
 		journal:     journal{log: cfg.Log, warned: make(map[string]bool)},
 	}
 }
@@ -124,7 +124,7 @@ func (a *agent) close(err error) error {
 	return err
 }
 
-// settings returns the error for a wrong flag or a wrong configuration.
-func settings(reason exit.Reason, msg string, err error) error {
+// configError returns the error for a wrong flag or a wrong configuration.
+func configError(reason exit.Reason, msg string, err error) error {
 	return &exit.Error{Status: exit.Config, Reason: reason, Msg: msg, Err: err}
 }

@@ -38,7 +38,7 @@ func (n *node) meeting(t *testing.T) *agent {
 			t.Error(err)
 		}
 	})
-	a.began = a.clock()
+	a.roundBegan = a.clock()
 	return a
 }
 

@@ -27,37 +27,37 @@ import (
 )
 
 const (
-	// retryBind is the time between two tries to bind a listen address that is in use or missing.
-	retryBind = time.Second
+	// bindRetryInterval is the time between two tries to bind a listen address that is in use or missing.
+	bindRetryInterval = time.Second
 )
 
 // peerPort is what a run remembers about its peer port, also while the barrier is closed.
 type peerPort struct {
-	listenAddr netip.Addr // for --listen-self; invalid until it is found
-	opened     time.Time  // when the first barrier was opened
-	caStamp    string     // identifies the peer CA file that the barrier has read
-	// blocked is the error of the last attempt to listen for peers, or nil if that succeeded.
-	blocked *barrier.ListenError
+	listenAddr    netip.Addr // for --listen-self; invalid until it is found
+	firstOpenedAt time.Time  // when the first barrier was opened
+	caStamp       string     // identifies the peer CA file that the barrier has read
+	// listenErr is the error of the last attempt to listen for peers, or nil if that succeeded.
+	listenErr *barrier.ListenError
 }
 
 // markOpen records that a barrier was opened with the given CA file.
 func (p *peerPort) markOpen(caStamp string) {
-	p.blocked = nil
+	p.listenErr = nil
 	p.caStamp = caStamp
-	if p.opened.IsZero() {
-		p.opened = time.Now()
+	if p.firstOpenedAt.IsZero() {
+		p.firstOpenedAt = time.Now()
 	}
 }
 
-// restartAge makes the next barrier count as the first.
-func (p *peerPort) restartAge() { p.opened = time.Time{} }
+// resetAge makes the next barrier count as the first.
+func (p *peerPort) resetAge() { p.firstOpenedAt = time.Time{} }
 
 // age is how long this run has answered its peers, or 0 if it has not.
 func (p *peerPort) age() time.Duration {
-	if p.opened.IsZero() {
+	if p.firstOpenedAt.IsZero() {
 		return 0
 	}
-	return time.Since(p.opened)
+	return time.Since(p.firstOpenedAt)
 }
 
 // openBarrier starts to answer the peers, and makes each round ask them. A run that does not listen
@@ -70,19 +70,19 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		a.checkOwnCert()
 	}
 	if a.watcher == nil {
-		a.watched.Store(a.finder())
+		a.watcherFinder.Store(a.finder())
 		look := func(context.Context) (peerset.Set, error) { return peerset.Set{}, errors.New("no discovery source") }
 		if provider, err := a.finder().Open(); err == nil {
 			look = func(ctx context.Context) (peerset.Set, error) {
 				ctx, cancel := context.WithTimeout(ctx, watchBudget)
 				defer cancel()
-				return a.watched.Load().CurrentSet(ctx, provider, false)
+				return a.watcherFinder.Load().CurrentSet(ctx, provider, false)
 			}
 		}
 		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended
 	}
-	if a.found != nil {
-		a.watcher.Addrs.Update(a.found.Peers)
+	if a.discovered != nil {
+		a.watcher.Addrs.Update(a.discovered.Peers)
 	}
 	stamp := a.readCAStamp()
 	cfg := a.barrierConfig()
@@ -105,7 +105,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 		return a.waitForListenAddress(ctx, taken)
 	}
 	if err != nil {
-		return settings(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
+		return configError(exit.ReasonListenPeerURLs, "cannot answer the peers on this member's listen-peer-urls", err)
 	}
 	a.barrier = b
 	a.join.callers = b.Callers
@@ -154,7 +154,7 @@ func (a *agent) closeBarrier() error {
 func (a *agent) inspectAfterPause(ctx context.Context) error {
 	wait := progress.Wait{For: "the other process to finish", Cause: "another process changes it"}
 	if err := a.sleep(ctx, peerset.MinRecheck, wait); err != nil && !sleep.Expired(ctx) {
-		return a.interrupted(err)
+		return a.signalError(err)
 	}
 	if err := a.removeLeftovers(); err != nil {
 		return err
@@ -173,25 +173,25 @@ func (a *agent) waitForListenAddress(ctx context.Context, taken *barrier.ListenE
 			Hints:   []string{"stop that etcd, or set data-dir to the directory that it uses"},
 		}
 	}
-	a.port.blocked = taken
-	cause := a.sleep(ctx, retryBind, progress.Wait{For: "the peer listen address", Cause: taken.Error()})
+	a.port.listenErr = taken
+	cause := a.sleep(ctx, bindRetryInterval, progress.Wait{For: "the peer listen address", Cause: taken.Error()})
 	switch {
 	case cause == nil:
 		return nil
 	case errors.Is(cause, context.DeadlineExceeded):
-		return a.noListenAddress(cause)
+		return a.listenAddressError(cause)
 	}
-	return a.interrupted(cause)
+	return a.signalError(cause)
 }
 
-// noListenAddress is the error of a run that did not get its listen address in time.
-func (a *agent) noListenAddress(cause error) error {
+// listenAddressError is the error of a run that did not get its listen address in time.
+func (a *agent) listenAddressError(cause error) error {
 	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonListenAddressTaken, Msg: "the peer listen address is in use",
-		Details: []string{a.port.blocked.Error(), cause.Error(), a.facts().LeftOnDisk()},
+		Details: []string{a.port.listenErr.Error(), cause.Error(), a.facts().LeftOnDisk()},
 		Hints:   []string{"stop the program that uses the address, or correct listen-peer-urls"},
 	}
-	if a.port.blocked.AddressAbsent() {
+	if a.port.listenErr.AddressAbsent() {
 		e.Reason = exit.ReasonListenAddressAbsent
 		e.Msg = "this host does not have the peer listen address"
 		e.Hints = []string{"bring the address up, or correct listen-peer-urls"}
@@ -203,9 +203,9 @@ func (a *agent) noListenAddress(cause error) error {
 func (a *agent) barrierConfig() barrier.Config {
 	cfg := barrier.Config{
 		Start: barrier.Start{
-			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOut(), Restore: a.restore.Announced(),
+			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOutNames(), Restore: a.restore.Announced(),
 		},
-		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.answerHolds, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.answerStillValid, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil && a.watcher != nil {
 		cfg.Dial = a.watcher.Addrs.Dial

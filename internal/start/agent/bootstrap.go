@@ -22,25 +22,25 @@ const (
 
 // bootstrapState is what stands in the way of a new cluster.
 type bootstrapState struct {
-	// caller is an etcd that discovery lacks and that lists this node. It is the zero value if there is none.
-	caller barrier.EtcdAnswer
-	// proof shows that a pending roster cannot be completed, so that its seed may be withdrawn.
-	proof barrier.WithdrawalProof
+	// unlistedCaller is an etcd that discovery lacks and that lists this node. It is the zero value if there is none.
+	unlistedCaller barrier.EtcdAnswer
+	// withdrawalProof shows that a pending roster cannot be completed, so that its seed may be withdrawn.
+	withdrawalProof barrier.WithdrawalProof
 }
 
 // updateProof adds a round of a pending seed to the proof.
 func (b *bootstrapState) updateProof(view *barrier.View, now time.Duration) {
 	switch {
-	case b.proof.StillAdvises(view, now):
+	case b.withdrawalProof.StillAdvises(view, now):
 	case barrier.DiskReplaced(view):
-		b.proof.AddRound(view, now)
+		b.withdrawalProof.AddRound(view, now)
 	default:
 		b.forgetProof()
 	}
 }
 
 // forgetProof makes the proof begin again with the next round.
-func (b *bootstrapState) forgetProof() { b.proof = barrier.WithdrawalProof{} }
+func (b *bootstrapState) forgetProof() { b.withdrawalProof = barrier.WithdrawalProof{} }
 
 // prepare gives the disk its ID. The ID is durable before it is reported to any peer.
 func (a *agent) prepare() error {
@@ -48,7 +48,7 @@ func (a *agent) prepare() error {
 		return nil
 	}
 	defer a.span("prepare")()
-	err := a.dir.prepare(a.spec(*a.found), a.Log)
+	err := a.dir.prepare(a.spec(*a.discovered), a.Log)
 	if err != nil && !changedMeanwhile(err) {
 		return err
 	}
@@ -60,7 +60,7 @@ func (a *agent) prepare() error {
 	}
 	a.Log.Info("all members are there: the disk has its ID", zap.String("disk_id", string(a.state.DiskID)), zap.String("dir", a.state.DataDir))
 	a.barrier.Prepared(a.state.DiskID)
-	a.waits.progressed()
+	a.waits.resetPause()
 	return nil
 }
 
@@ -78,8 +78,8 @@ func (a *agent) commit(ctx context.Context) error {
 	}
 	a.Log.Info("committed: all members propose the same disks, waiting for the others to commit",
 		zap.String("cluster_id", a.state.ClusterID.String()), zap.String("dir", a.state.DataDir))
-	a.restart.seededHere()
-	a.waits.progressed()
+	a.restart.markSeededHere()
+	a.waits.resetPause()
 	a.barrier.Committed(roster)
 	return nil
 }
@@ -102,7 +102,7 @@ func (a *agent) seedAlone(ctx context.Context, out decision.Outcome) error {
 	if a.disk != decision.DiskMemberData || a.state.ClusterID != plan.ClusterID {
 		return a.reset() // another process changed the directory
 	}
-	a.restart.seededHere()
+	a.restart.markSeededHere()
 	return nil
 }
 
@@ -128,7 +128,7 @@ func (a *agent) release(out decision.Outcome) error {
 		return a.reset()
 	}
 	a.Log.Info("released: etcd may start", zap.String("rule", string(out.Rule)), zap.String("dir", a.state.DataDir))
-	for _, name := range a.leftOut() {
+	for _, name := range a.leftOutNames() {
 		a.warnOf(exit.Message{
 			Msg:   "released without " + name + ", which the roster leaves out",
 			Hints: []string{"to add it later, run etcdinit members remove " + name + ", and start it with --if-running=join"},
@@ -140,9 +140,9 @@ func (a *agent) release(out decision.Outcome) error {
 	return nil
 }
 
-// leftOut returns the names of the members that the committed roster omits. The current --without may
+// leftOutNames returns the names of the members that the committed roster omits. The current --without may
 // differ from them.
-func (a *agent) leftOut() []string {
+func (a *agent) leftOutNames() []string {
 	if a.isJoiner() { // --without is about bootstraps
 		return nil
 	}
@@ -167,7 +167,7 @@ func (a *agent) revoke(out decision.Outcome) error {
 // keep ends the run with the directory as it is.
 func (a *agent) keep(ctx context.Context) (done bool, err error) {
 	a.linger(ctx)
-	if a.disk == decision.DiskReleased && !a.unchanged() { // a volume that was mounted meanwhile must be examined first
+	if a.disk == decision.DiskReleased && !a.dirUnchanged() { // a volume that was mounted meanwhile must be examined first
 		return false, nil
 	}
 	if a.Restore != nil {

@@ -23,8 +23,8 @@ const (
 	// listenAloneTime is the same for a list of one, where no other node listens. It also covers the
 	// first retransmission of a connection attempt that was dropped while the host was down.
 	listenAloneTime = time.Second
-	// callerTime is how long an etcd that cannot be asked counts as running after its last connection.
-	callerTime = 10 * time.Second
+	// callerExpiry is how long an etcd that cannot be asked counts as running after its last connection.
+	callerExpiry = 10 * time.Second
 	// defaultPeerPort is where etcd listens for peers unless listen-peer-urls is set.
 	defaultPeerPort = 2380
 )
@@ -34,14 +34,14 @@ const (
 // waits for such a connection only where lists are expected to go stale: if nodes may join, or if the
 // list is etcd's own initial-cluster.
 func (a *agent) unlistedEtcdConnected(ctx context.Context) bool {
-	if a.Quorum == QuorumNone || a.recovers() {
+	if a.Quorum == QuorumNone || a.isRecovery() {
 		return false
 	}
 	b := a.barrier
-	mayBeStale := a.joins() || a.Discovery.FromInitialCluster()
+	mayBeStale := a.mayJoin() || a.Discovery.FromInitialCluster()
 	var wait time.Duration
 	switch {
-	case b == nil && (!mayBeStale || a.onlyLocal()):
+	case b == nil && (!mayBeStale || a.onlyDefaultPeerListener()):
 		return false
 	case b == nil:
 		var err error
@@ -51,37 +51,37 @@ func (a *agent) unlistedEtcdConnected(ctx context.Context) bool {
 		}
 		defer b.Close()
 		wait = listenAloneTime
-		a.own.listened = true
+		a.ownCluster.awaitedCallers = true
 	case mayBeStale:
 		wait = listenTime - a.port.age()
 	}
-	if !listen(ctx, wait) {
+	if !awaitCallers(ctx, wait) {
 		return false
 	}
-	a.own.askCallers(ctx, b, a.plan)
+	a.ownCluster.askCallers(ctx, b, a.plan)
 	if a.choosesCluster() {
-		a.own.Ownership = decision.OwnCluster(a.evidence())
-		return a.own.Basis != decision.NoCluster
+		a.ownCluster.Ownership = decision.OwnCluster(a.clusterEvidence())
+		return a.ownCluster.Basis != decision.NoCluster
 	}
-	for _, answer := range a.own.answers {
+	for _, answer := range a.ownCluster.callerAnswers {
 		if _, listed := answer.MemberAt(a.plan.Self.PeerURLs); listed {
-			a.bootstrap.caller = answer
+			a.bootstrap.unlistedCaller = answer
 			return true
 		}
 	}
 	return false
 }
 
-// onlyLocal reports whether this node has etcd's default peer listener, to which no other host can connect,
+// onlyDefaultPeerListener reports whether this node has etcd's default peer listener, to which no other host can connect,
 // and does not expect to join a cluster.
-func (c *Config) onlyLocal() bool {
+func (c *Config) onlyDefaultPeerListener() bool {
 	custom := func(l etcdconf.Listener) bool { return l.Host != "localhost" || l.Port != defaultPeerPort }
-	return !c.joins() && !slices.ContainsFunc(c.Etcd.PeerListeners(), custom)
+	return !c.mayJoin() && !slices.ContainsFunc(c.Etcd.PeerListeners(), custom)
 }
 
-// listen gives running etcds time to connect, and reports whether it was not interrupted. It leaves half
+// awaitCallers gives running etcds time to connect, and reports whether it was not interrupted. It leaves half
 // of the remaining --timeout for the steps that follow.
-func listen(ctx context.Context, wait time.Duration) bool {
+func awaitCallers(ctx context.Context, wait time.Duration) bool {
 	if deadline, limited := ctx.Deadline(); limited {
 		wait = min(wait, time.Until(deadline)/2)
 	}
@@ -108,7 +108,7 @@ func (o *ownCluster) askCallers(ctx context.Context, b *barrier.Barrier, plan *s
 		}
 	}
 	wg.Wait()
-	o.answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
+	o.callerAnswers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
 }
 
 // outsidePlan returns the callers that are none of the plan's other members.

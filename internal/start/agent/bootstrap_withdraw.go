@@ -38,7 +38,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 			Note: "Only a seed that is committed and not yet released can be withdrawn.",
 		}
 	}
-	a.limit = limit
+	a.timeLimit = limit
 	if err := a.find(ctx); err != nil {
 		return nil, err
 	}
@@ -46,26 +46,26 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		return nil, err
 	}
 	for {
-		a.began = a.clock()
+		a.roundBegan = a.clock()
 		a.view = a.barrier.Round(ctx)
-		a.asked = true
+		a.peersAsked = true
 		if ctx.Err() != nil {
-			return nil, a.unproven(ctx)
+			return nil, a.withdrawalRefusal(ctx)
 		}
-		if !a.unchanged() {
+		if !a.dirUnchanged() {
 			return nil, &exit.Error{
 				Status: exit.Disagree, Reason: exit.ReasonNotProven, Msg: a.Etcd.DataDir + " changed while the members were being asked",
 				Note: "The seed is not withdrawn.", Hints: []string{"run this command again"},
 			}
 		}
-		a.bootstrap.proof.AddRound(&a.view, a.clock())
-		if a.bootstrap.proof.Holds() && a.mayAct() {
+		a.bootstrap.withdrawalProof.AddRound(&a.view, a.clock())
+		if a.bootstrap.withdrawalProof.Holds() && a.mayAct() {
 			return a.dir.withdraw(a.state, a.Log)
 		}
 		a.scheduleLookup()
-		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.bootstrap.proof.FailureReason}
+		wait := progress.Wait{For: "the proof that no write was acknowledged", Cause: a.bootstrap.withdrawalProof.FailureReason}
 		if a.sleep(ctx, barrier.ProofTime/4, wait) != nil {
-			return nil, a.unproven(ctx)
+			return nil, a.withdrawalRefusal(ctx)
 		}
 	}
 }
@@ -90,10 +90,10 @@ func (a *agent) forRecoverySeed() (*agent, error) {
 	return beside, nil
 }
 
-// unproven is the refusal of a withdrawal.
-func (a *agent) unproven(ctx context.Context) error {
+// withdrawalRefusal is the refusal of a withdrawal.
+func (a *agent) withdrawalRefusal(ctx context.Context) error {
 	if !sleep.Expired(ctx) {
-		return a.stopped(ctx)
+		return a.stoppedWaitError(ctx)
 	}
 	out := decision.Outcome{}
 	for _, p := range a.view.Peers {
@@ -105,7 +105,7 @@ func (a *agent) unproven(ctx context.Context) error {
 		Status: exit.Disagree, Reason: exit.ReasonNotProven,
 		Msg: "cannot prove that cluster " + a.state.ClusterID.String() + " has never acknowledged a write",
 		Details: []string{
-			exit.Detail("missing", a.bootstrap.proof.FailureReason), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error(),
+			exit.Detail("missing", a.bootstrap.withdrawalProof.FailureReason), exit.Detail("peers", a.facts().Why(out)), context.Cause(ctx).Error(),
 		},
 		Note:  "The seed in " + a.Etcd.DataDir + " is not withdrawn.",
 		Hints: []string{"each of " + strings.Join(a.facts().Others(), ", ") + " must run its init while you withdraw"},

@@ -56,12 +56,12 @@ type Config struct {
 	EnableAuth bool
 
 	// For a cluster that is running already.
-	IfRunning    decision.IfRunning
-	ReplaceAfter time.Duration // how long a lost disk must be seen before its member is replaced
-	NoCopy       bool          // the leader sends a joining member all data
-	Connect      etcdclient.Connect
-	// Denial, if set, predicts whether the cluster would deny the credentials of Connect.
-	Denial func() etcdclient.Denial
+	IfRunning      decision.IfRunning
+	ReplaceAfter   time.Duration // how long a lost disk must be seen before its member is replaced
+	NoDatabaseCopy bool          // the leader sends a joining member all data
+	Connect        etcdclient.Connect
+	// PredictDenial, if set, predicts whether the cluster would deny the credentials of Connect.
+	PredictDenial func() etcdclient.Denial
 
 	Handoff handoff.Options
 	Report  string // where the caller will write its report; it is only checked here
@@ -80,10 +80,10 @@ const (
 	QuorumNone = "none"
 )
 
-// joins reports whether this node would join a running cluster if its directory were empty.
-func (c *Config) joins() bool {
+// mayJoin reports whether this node would join a running cluster if its directory were empty.
+func (c *Config) mayJoin() bool {
 	return (c.IfRunning == decision.Join || c.IfRunning == decision.Replace) && c.Quorum != QuorumNone
 }
 
-// recovers reports whether this run is part of rescue --rebirth.
-func (c *Config) recovers() bool { return c.Restore != nil && c.Restore.Source.Recovery() != nil }
+// isRecovery reports whether this run is part of rescue --rebirth.
+func (c *Config) isRecovery() bool { return c.Restore != nil && c.Restore.Source.Recovery() != nil }

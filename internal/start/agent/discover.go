@@ -22,18 +22,18 @@ const (
 	watchBudget = 30 * time.Second
 	// recheckInterval is how soon discovery is repeated while a peer does not answer as expected.
 	recheckInterval = time.Second
-	// recheckSeldom is the time after the barrier has opened from which recheckUnreachable applies.
-	recheckSeldom = 5 * time.Second
+	// slowRecheckAfter is the time after the barrier has opened from which recheckUnreachable applies.
+	slowRecheckAfter = 5 * time.Second
 	// recheckUnreachable applies to a peer that has never sent a request. It will send one when it
 	// starts, unless both nodes have moved and neither knows the other's new address.
 	recheckUnreachable = 2 * time.Second
-	// recheckSoon applies to a peer that has sent a request to this node, but does not answer.
-	recheckSoon = 250 * time.Millisecond
+	// recheckOneWay applies to a peer that has sent a request to this node, but does not answer.
+	recheckOneWay = 250 * time.Millisecond
 )
 
 // planFor is the plan for this member's directory, with the snapshot if that was read.
 func (a *agent) planFor(found peerset.Set) (*seed.Plan, error) {
-	plan, err := a.preflight(a.limit.unlimited, a.finder(), &found, a.port.listenAddr)
+	plan, err := a.preflight(a.timeLimit.unlimited, a.finder(), &found, a.port.listenAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ func (c *Config) dirSpec() seed.Spec {
 
 func (c *Config) spec(f peerset.Set) seed.Spec { return f.Spec(c.dirSpec(), c.Etcd) }
 
-// adviseOn warns of settings that work now but cause trouble later.
-func (a *agent) adviseOn(f peerset.Set, plan *seed.Plan) {
+// warnOfRiskySettings warns of settings that work now but cause trouble later.
+func (a *agent) warnOfRiskySettings(f peerset.Set, plan *seed.Plan) {
 	if n := len(f.Peers); n%2 == 0 {
 		a.warn(fmt.Sprintf("even number of members (%d): it tolerates no more failures than %d would", n, n-1))
 	}
@@ -90,13 +90,13 @@ func (a *agent) find(ctx context.Context) error {
 		return a.findPlan(ctx)
 	}
 	a.useStoredPlan()
-	return a.orInterrupted(ctx, a.askDiscovery(ctx))
+	return a.orSignalError(ctx, a.askDiscovery(ctx))
 }
 
 // useStoredPlan takes the plan from the data in the directory.
 func (a *agent) useStoredPlan() {
 	a.plan = a.planOf(a.state)
-	a.stored = true
+	a.planFromDisk = true
 }
 
 // forgetPlan makes an empty disk ask discovery again.
@@ -112,7 +112,7 @@ func (a *agent) findPlan(ctx context.Context) error {
 	found, err := a.finder().AwaitSelf(ctx, provider)
 	a.endSpan("discover", start)
 	if err != nil && sleep.Canceled(ctx) {
-		return a.interrupted(err)
+		return a.signalError(err)
 	}
 	if err != nil {
 		return err
@@ -121,10 +121,10 @@ func (a *agent) findPlan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.found = &found
+	a.discovered = &found
 	a.plan = plan
-	a.stored = false
-	a.adviseOn(found, plan)
+	a.planFromDisk = false
+	a.warnOfRiskySettings(found, plan)
 	a.checkOwnCert()
 	return nil
 }
@@ -132,11 +132,11 @@ func (a *agent) findPlan(ctx context.Context) error {
 // finder asks discovery for this node. It has a copy of the settings, with the current member list, so
 // the watcher's goroutine can use it.
 func (a *agent) finder() *peerset.Finder {
-	state := a.examined.Load()
+	state := a.sharedState.Load()
 	hasData := state != nil && state.Kind != seed.Empty
 	options := a.Discovery
 	options.List = a.list.entries
-	options.SelfName = a.list.self
+	options.SelfName = a.list.selfName
 	return &peerset.Finder{Options: options, Etcd: a.Etcd, HasData: hasData, Log: a.Log, OnWait: a.OnWait}
 }
 
@@ -158,12 +158,12 @@ func (a *agent) lookupInterval() time.Duration {
 	for i := range a.view.Peers {
 		p := &a.view.Peers[i]
 		switch {
-		case p.OneWay && time.Since(a.port.opened) > recheckInterval: // at first it may still be starting
-			return recheckSoon
+		case p.OneWay && time.Since(a.port.firstOpenedAt) > recheckInterval: // at first it may still be starting
+			return recheckOneWay
 		case p.Agreed, p.Committed, p.LeftOut:
 		case a.disk == decision.DiskEmpty && p.Status.SamePlan() && p.Status != barrier.IsReleased:
 			present++
-		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.port.opened) < recheckSeldom:
+		case p.Status != barrier.Unreachable, p.Contacted, time.Since(a.port.firstOpenedAt) < slowRecheckAfter:
 			every = recheckInterval
 		case every == 0:
 			every = recheckUnreachable
@@ -185,9 +185,9 @@ func progressOf(v *barrier.View) (sum int) {
 	return sum
 }
 
-// takeLookup applies the watcher's latest answer. Until the disk is committed, that may change the
+// applyLookup applies the watcher's latest answer. Until the disk is committed, that may change the
 // plan.
-func (a *agent) takeLookup() error {
+func (a *agent) applyLookup() error {
 	if a.watcher == nil {
 		return nil
 	}
@@ -195,13 +195,13 @@ func (a *agent) takeLookup() error {
 	if found == nil || found.Self < 0 || a.plan == nil {
 		return nil
 	}
-	rebind := a.Handoff.ListenSelf && a.barrier != nil && a.found != nil && found.Addr != a.found.Addr
+	rebind := a.Handoff.ListenSelf && a.barrier != nil && a.discovered != nil && found.Addr != a.discovered.Addr
 	if !a.disk.Empty() {
 		// The handoff takes the client URLs from this answer, so it must be about the seed's own member.
 		if a.disk != decision.DiskPending || !hosturl.Same(found.Peer().PeerURLs, a.plan.Self.PeerURLs) {
 			return nil
 		}
-		a.found = found
+		a.discovered = found
 		if rebind {
 			return a.reset()
 		}
@@ -217,13 +217,13 @@ func (a *agent) takeLookup() error {
 		return nil
 	}
 	last := a.plan
-	a.found = found
+	a.discovered = found
 	a.plan = plan
 	if plan.Digest() != last.Digest() || plan.MemberID != last.MemberID {
 		a.Log.Info("the answer of discovery has changed: planning again",
 			zap.Int("members", len(plan.Members)), zap.String("member_id", plan.MemberID.String()))
 		a.discardRound()
-		a.waits.progressed()
+		a.waits.resetPause()
 	}
 	switch {
 	case rebind, plan.MemberID != last.MemberID: // the peers must not confuse this member with the other one

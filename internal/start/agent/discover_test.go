@@ -28,7 +28,7 @@ func TestAskRecords(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := newTestAgent(t, "a", "a", "b")
-			a.port.opened = time.Now().Add(-time.Minute)
+			a.port.firstOpenedAt = time.Now().Add(-time.Minute)
 			a.view = barrier.View{Self: tt.self, Peers: []barrier.PeerView{tt.peer}}
 			if got := a.lookupInterval(); got != tt.want {
 				t.Errorf("every %v, want %v", got, tt.want)

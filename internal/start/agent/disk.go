@@ -24,9 +24,9 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 		a.seeded = true
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
 		if sleep.Expired(ctx) {
-			return a.tooLate(ctx, decision.StepCommit)
+			return a.timeoutError(ctx, decision.StepCommit)
 		}
-		return a.interrupted(err) // the commit had not begun, because a commit is never interrupted
+		return a.signalError(err) // the commit had not begun, because a commit is never interrupted
 	case !changedMeanwhile(err):
 		return err
 	}
@@ -64,7 +64,7 @@ func (a *agent) checkWritable(step decision.Step) error {
 		{"--config-out", a.Handoff.ConfigOut, exit.ReasonHandoff, false},
 		{"--report", a.Report, exit.ReasonReport, true},
 	} {
-		if out.path == "" || (out.reason == exit.ReasonReport && a.restarts()) { // the caller warns of the report
+		if out.path == "" || (out.reason == exit.ReasonReport && a.isRestart()) { // the caller warns of the report
 			continue
 		}
 		if err := fsaccess.File(out.path, out.inPlace); err != nil {
@@ -114,21 +114,21 @@ func (a *agent) explainFailedWrite(err error) error {
 
 // dataDisk has the operations on the data directory. The simulation of running clusters replaces it.
 type dataDisk struct {
-	unchanged func(*seed.State) bool
-	inspect   func(dataDir, walDir string) (*seed.State, error)
-	check     func(*seed.State, seed.CheckOptions) (*seed.State, error)
-	prepare   func(seed.Spec, *zap.Logger) error
-	apply     func(*seed.Plan, context.Context, *zap.Logger) error
-	note      func(seed.Spec, seed.Removal, *zap.Logger) error
-	release   func(*seed.State) error
-	unrelease func(*seed.State) error
-	withdraw  func(*seed.State, *zap.Logger) ([]string, error)
+	unchanged   func(*seed.State) bool
+	inspect     func(dataDir, walDir string) (*seed.State, error)
+	check       func(*seed.State, seed.CheckOptions) (*seed.State, error)
+	prepare     func(seed.Spec, *zap.Logger) error
+	apply       func(*seed.Plan, context.Context, *zap.Logger) error
+	noteRemoval func(seed.Spec, seed.Removal, *zap.Logger) error
+	release     func(*seed.State) error
+	unrelease   func(*seed.State) error
+	withdraw    func(*seed.State, *zap.Logger) ([]string, error)
 }
 
-func thisDisk() *dataDisk {
+func hostDisk() *dataDisk {
 	return &dataDisk{
 		unchanged: sameFingerprint, inspect: seed.Inspect, check: seed.Check, prepare: seed.Prepare, apply: (*seed.Plan).Apply,
-		note: seed.NoteRemoval, release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
+		noteRemoval: seed.NoteRemoval, release: seed.Release, unrelease: seed.Unrelease, withdraw: seed.Withdraw,
 	}
 }
 

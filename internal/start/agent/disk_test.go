@@ -292,7 +292,7 @@ func TestNotSeeded(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.plan = nodes[0].plan(t).Born(seed.Roster{{Member: nodes[0].id(t), Disk: someDisk("a")}}, false)
-	a.stored = true
+	a.planFromDisk = true
 	if err := a.reset(); err != nil || a.seeded || a.plan != nil {
 		t.Errorf("the seed of another run is called its own: %v", err)
 	}
@@ -347,11 +347,11 @@ func TestNoStepForChangedDirectory(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 1).node(t, "m1")
 	a := newAgent(n.config(t))
-	if err := a.observe(t.Context()); err != nil || !a.unchanged() {
-		t.Fatalf("still: %t, %v", a.unchanged(), err)
+	if err := a.observe(t.Context()); err != nil || !a.dirUnchanged() {
+		t.Fatalf("still: %t, %v", a.dirUnchanged(), err)
 	}
 	n.prepare(t)
-	if a.unchanged() {
+	if a.dirUnchanged() {
 		t.Error("a directory with a disk ID is what an empty one was")
 	}
 	if a.mayAct() {
@@ -374,14 +374,14 @@ func TestPeerIsAnsweredAgainAfterChange(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if a.answerHolds() {
+	if a.answerStillValid() {
 		t.Error("the old state is told of a directory that has changed")
 	}
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	a.asked = true
-	if err := a.inspectDisk(); err != nil || a.asked {
+	a.peersAsked = true
+	if err := a.inspectDisk(); err != nil || a.peersAsked {
 		t.Errorf("the barrier is not opened again: %v", err)
 	}
 }
@@ -406,14 +406,14 @@ func TestNoStepFromOldRound(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	a.began = a.clock() - 3*time.Second // the process has slept since
+	a.roundBegan = a.clock() - 3*time.Second // the process has slept since
 	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}
 	if !nodes[0].state(t).Pending {
 		t.Error("released on an old round")
 	}
-	a.began = a.clock()
+	a.roundBegan = a.clock()
 	if err := a.release(decision.Outcome{}); err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ of the groups that [decision.NewTable] lists in table.go. The first match wins, 
 
   - If the condition needs a new fact, add a field to [decision.Input]. Gather the fact in observe or
     in a step, and pass it in input.
-  - If the row needs a new step, add a [decision.Step] and its cases in act, dryAct and tooLate. A
+  - If the row needs a new step, add a [decision.Step] and its cases in act, dryAct and timeoutError. A
     step that brings a seed closer to its release also belongs in [decision.Step.AdvancesSeed], and
     one that bootstraps in startsCluster.
   - If the row waits or refuses, give it a message in package diagnosis.

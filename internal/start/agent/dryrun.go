@@ -23,9 +23,9 @@ func (a *agent) dryAct(ctx context.Context, out decision.Outcome) (done bool, er
 	case decision.StepOpenBarrier:
 		return false, a.openBarrier(ctx)
 	case decision.StepProbe:
-		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+		return false, a.orSignalError(ctx, a.probeOwnURL(ctx))
 	case decision.StepAskPeers:
-		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+		return false, a.orSignalError(ctx, a.askPeers(ctx))
 	case decision.StepWait, decision.StepAwaitDiscovery:
 		a.dryRun.action = WouldWait
 		a.dryRun.wait = a.facts().Why(out)

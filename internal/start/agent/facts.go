@@ -18,25 +18,25 @@ func (a *agent) facts() *diagnosis.Facts {
 	f := &diagnosis.Facts{
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, FromInitialCluster: a.Discovery.FromInitialCluster(),
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: !a.listens, Commands: a.Commands,
-		Hostname: a.Discovery.OwnHostname(), SelfName: a.list.self,
+		Hostname: a.Discovery.OwnHostname(), SelfName: a.list.selfName,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,
 		Disk: a.disk, State: a.state, Plan: a.plan, Seeded: a.seeded, Released: a.released, UnmarkedDir: a.unmarkedDir(),
-		Discovered: a.found != nil, Mismatch: a.restart.Mismatch,
-		View: a.view, LastSeen: a.waits.lastSeen, Proof: a.bootstrap.proof, Caller: a.bootstrap.caller,
+		Discovered: a.discovered != nil, Mismatch: a.restart.Mismatch,
+		View: a.view, LastSeen: a.waits.lastFindings, Proof: a.bootstrap.withdrawalProof, Caller: a.bootstrap.unlistedCaller,
 		Join: a.join.tracker.Status, Removal: a.unfinishedRemoval(),
 		HasRestore: a.Restore != nil, EnableAuth: a.EnableAuth,
-		BarrierAge: a.port.age(), Own: a.own.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
-		Restart: diagnosis.Restart{Result: a.restart.round.result, Obstacle: a.restart.round.obstacle, Joins: a.joins()},
+		BarrierAge: a.port.age(), Own: a.ownCluster.Ownership, JoinTrace: joinTrace(a.state), SetAside: a.lastSetAside(),
+		Restart: diagnosis.Restart{Result: a.restart.round.result, Obstacle: a.restart.round.rejoinObstacle, Joins: a.mayJoin()},
 	}
-	if a.found != nil {
-		f.Addr = a.found.Addr
+	if a.discovered != nil {
+		f.Addr = a.discovered.Addr
 	}
-	if a.disk == decision.DiskPending && a.found != nil && a.found.Self >= 0 {
-		if plan, err := seed.New(a.spec(*a.found)); err == nil {
+	if a.disk == decision.DiskPending && a.discovered != nil && a.discovered.Self >= 0 {
+		if plan, err := seed.New(a.spec(*a.discovered)); err == nil {
 			f.Drift = a.state.Compare(plan)
 		}
 	}
-	if a.restore.boot.holds {
+	if a.restore.boot.blocksRestore {
 		f.BootWait = a.bootWaitTime()
 	}
 	if a.Restore != nil {
@@ -54,7 +54,7 @@ func (a *agent) facts() *diagnosis.Facts {
 // commands need.
 func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	if restsOnPeers(out.Rule) {
-		return a.orInterrupted(ctx, a.refuseRestart(out))
+		return a.orSignalError(ctx, a.refuseRestart(out))
 	}
 	if out.Rule == decision.RuleStockBootstrap && a.MissedRestore != nil {
 		return a.MissedRestore
@@ -80,15 +80,15 @@ func (a *agent) refusal(ctx context.Context, out decision.Outcome) error {
 	return e
 }
 
-// stopped is the error of a wait that was interrupted.
-func (a *agent) stopped(ctx context.Context) error {
-	return a.interruptedIn(context.Cause(ctx), "the other members")
+// stoppedWaitError is the error of a wait that was interrupted.
+func (a *agent) stoppedWaitError(ctx context.Context) error {
+	return a.signalErrorInWait(context.Cause(ctx), "the other members")
 }
 
-// tooLate is the error of a run whose time ran out before a step.
-func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
-	if step == decision.StepOpenBarrier && a.port.blocked != nil {
-		return a.noListenAddress(context.Cause(ctx)) // the time ran out between two tries
+// timeoutError is the error of a run whose time ran out before a step.
+func (a *agent) timeoutError(ctx context.Context, step decision.Step) error {
+	if step == decision.StepOpenBarrier && a.port.listenErr != nil {
+		return a.listenAddressError(context.Cause(ctx)) // the time ran out between two tries
 	}
 	if step == decision.StepPoll { // If the time ran out between two polls of a wait, the last answer is the reason.
 		in := a.input(true)
@@ -99,8 +99,8 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 			return a.refusal(ctx, out)
 		}
 	}
-	if step == decision.StepStage && a.restoreList.obstacle != nil {
-		return a.facts().NoClusterNoSnapshot(a.restoreList.obstacle, context.Cause(ctx))
+	if step == decision.StepStage && a.restoreList.attemptErr != nil {
+		return a.facts().NoClusterNoSnapshot(a.restoreList.attemptErr, context.Cause(ctx))
 	}
 	if step == decision.StepStage && a.restore.UsesLocation() {
 		if awaited, err := a.restore.LocationTimeout(ctx, &a.view); err != nil {
@@ -141,17 +141,17 @@ func (a *agent) tooLate(ctx context.Context, step decision.Step) error {
 	return e
 }
 
-// interrupted is the error after a signal. It describes what the directory contains now.
-func (a *agent) interrupted(cause error) error {
+// signalError is the error after a signal. It describes what the directory contains now.
+func (a *agent) signalError(cause error) error {
 	what, _ := a.waits.reported.last()
-	return a.interruptedIn(cause, what)
+	return a.signalErrorInWait(cause, what)
 }
 
-// interruptedIn is interrupted for a signal during a wait. what names the awaited thing, or is "".
-func (a *agent) interruptedIn(cause error, what string) error {
+// signalErrorInWait is interrupted for a signal during a wait. what names the awaited thing, or is "".
+func (a *agent) signalErrorInWait(cause error, what string) error {
 	_, why := a.waits.reported.last()
 	e := interruption(cause, what, why, a.facts())
-	if a.waits.graceRuns {
+	if a.waits.inGracePeriod {
 		e.Hints = []string{
 			"--replace-after " + a.ReplaceAfter.String() + " starts again with each process: if a startup probe or a start timeout " +
 				"has sent this signal, raise its limit or shorten --replace-after",

@@ -23,13 +23,13 @@ type joinState struct {
 	tracker   join.Tracker
 	clusterID string // the cluster that the tracker follows; set only without a discovery source
 	// callers lists the members that have connected to the last barrier. It outlives that barrier.
-	callers   func(member, cluster string) []barrier.Caller
-	changing  bool // this run has begun to change the cluster's members
-	copyTried bool // this run has tried to copy a database, or needs no copy
+	callers           func(member, cluster string) []barrier.Caller
+	beganMemberChange bool // this run has begun to change the cluster's members
+	copyTried         bool // this run has tried to copy a database, or needs no copy
 }
 
-// follow directs the tracker at a cluster, and reports whether it had followed another one or none.
-func (j *joinState) follow(clusterID string) (changed bool) {
+// followCluster directs the tracker at a cluster, and reports whether it had followed another one or none.
+func (j *joinState) followCluster(clusterID string) (changed bool) {
 	if j.clusterID == clusterID {
 		return false
 	}
@@ -38,9 +38,9 @@ func (j *joinState) follow(clusterID string) (changed bool) {
 	return true
 }
 
-// forgetLoss restarts the time of --replace-after, unless that is what the agent waits for. The loss
+// restartGracePeriod restarts the time of --replace-after, unless that is what the agent waits for. The loss
 // of the disk must be confirmed by every check in that time.
-func (j *joinState) forgetLoss(out decision.Outcome) {
+func (j *joinState) restartGracePeriod(out decision.Outcome) {
 	if out.Rule != decision.RuleGracePeriod {
 		j.tracker.RestartGracePeriod()
 	}
@@ -66,7 +66,7 @@ func (a *agent) isJoiner() bool {
 // unstageOrPoll polls the running cluster. If a snapshot was read to learn the members, its copy is
 // removed instead, because the join may need the space. The loop then decides again.
 func (a *agent) unstageOrPoll(ctx context.Context) error {
-	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.restoreList.readsFirst() {
+	if !a.disk.Empty() || len(a.state.Staged) == 0 || !a.restoreList.needsSnapshotFirst() {
 		return a.poll(ctx)
 	}
 	return a.holdingAnswers(func() error {
@@ -81,9 +81,9 @@ func (a *agent) unstageOrPoll(ctx context.Context) error {
 func (a *agent) poll(ctx context.Context) error {
 	defer a.span("consult")()
 	if a.Connect == nil {
-		return settings(exit.ReasonIfRunning, "this command does not change a running cluster", nil)
+		return configError(exit.ReasonIfRunning, "this command does not change a running cluster", nil)
 	}
-	if a.lookupDue() { // the loop then observes again
+	if a.revisionLookupDue() { // the loop then observes again
 		a.lookUpRevision()
 		return nil
 	}
@@ -110,7 +110,7 @@ func (a *agent) poll(ctx context.Context) error {
 // clusterError explains an error of the tracker, which may be nil.
 func (a *agent) clusterError(ctx context.Context, err error) error {
 	if err != nil && sleep.Canceled(ctx) {
-		return a.stopped(ctx)
+		return a.stoppedWaitError(ctx)
 	}
 	return diagnosis.ClusterRefused(err)
 }
@@ -122,7 +122,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if !a.mayAct() || a.pollExpired(ctx) {
 		return nil
 	}
-	a.join.changing = true
+	a.join.beganMemberChange = true
 	if a.join.tracker.Running.OwnEntry != decision.NoEntry {
 		if removed, err := a.removeOwnEntry(ctx, out); err != nil || !removed {
 			return err
@@ -136,7 +136,7 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 	if joined == nil {
 		return a.clusterError(ctx, err)
 	}
-	plan, err := seed.NewJoiner(a.spec(*a.found), *joined)
+	plan, err := seed.NewJoiner(a.spec(*a.discovered), *joined)
 	if err != nil {
 		return err
 	}
@@ -150,8 +150,8 @@ func (a *agent) addLearner(ctx context.Context, out decision.Outcome) error {
 		return nil // another run was faster; the loop decides again, and removes what is not used
 	}
 	a.useStoredPlan()
-	a.restart.seededHere()
-	a.waits.progressed()
+	a.restart.markSeededHere()
+	a.waits.resetPause()
 	return nil
 }
 
@@ -183,9 +183,9 @@ func (a *agent) noteRemoval() (bool, error) {
 	err := a.holdingAnswers(func() error {
 		removal := seed.Removal{
 			MemberID: c.Mine.ID, ClusterID: c.List.ClusterID, Name: c.Mine.Name, PeerURLs: c.Mine.PeerURLs,
-			Invited: c.Running.OwnEntry == decision.UnstartedLearner, Others: othersThan(c.List.Members, c.Mine.ID),
+			Invited: c.Running.OwnEntry == decision.UnstartedLearner, Others: membersExcept(c.List.Members, c.Mine.ID),
 		}
-		err := a.dir.note(a.spec(*a.found), removal, a.Log)
+		err := a.dir.noteRemoval(a.spec(*a.discovered), removal, a.Log)
 		if err != nil && !changedMeanwhile(err) {
 			return err
 		}
@@ -262,9 +262,9 @@ func (a *agent) setSeedAside() error {
 	return a.reinspectAndReset()
 }
 
-// giveUp removes the learner and moves its seed aside. That is safe, because the learner never voted
+// giveUpJoin removes the learner and moves its seed aside. That is safe, because the learner never voted
 // and etcd never ran on the seed.
-func (a *agent) giveUp(ctx context.Context, out decision.Outcome) (done bool, err error) {
+func (a *agent) giveUpJoin(ctx context.Context, out decision.Outcome) (done bool, err error) {
 	if !a.mayAct() {
 		return false, nil
 	}

@@ -25,10 +25,10 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 	a.join.copyTried = true
 	began := time.Now()
 	// The reader notices a stall itself. The extra time is for the last sync.
-	reading, moved, end := a.limit.whileProgressing(ctx, 2*dbcopy.StallTime)
+	reading, moved, end := a.timeLimit.whileProgressing(ctx, 2*dbcopy.StallTime)
 	defer end()
 	donor, err := a.copyFromDonor(reading, moved)
-	a.limit.credit = time.Since(began)
+	a.timeLimit.credit = time.Since(began)
 	a.OnWait(progress.Wait{})
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
 		a.Log.Debug("cannot delete the staged database", zap.Error(uerr))
@@ -38,7 +38,7 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 		a.Log.Info("copied the database from another member", zap.Stringer("from", donor.ID), zap.String("at", donor.Endpoint),
 			zap.Int64("bytes", donor.Status.DBSize), zap.Duration("took", time.Since(began).Round(time.Millisecond)))
 	case sleep.Canceled(reading):
-		return a.stopped(reading)
+		return a.stoppedWaitError(reading)
 	case exit.IsSeed(err, seed.Write):
 		return err
 	case changedMeanwhile(err):
@@ -52,7 +52,7 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 // arrives.
 func (a *agent) copyFromDonor(ctx context.Context, moved func()) (dbcopy.Donor, error) {
 	switch {
-	case a.NoCopy:
+	case a.NoDatabaseCopy:
 		return dbcopy.Donor{}, dbcopy.NoDonorError("--feed=off")
 	case a.Etcd.WALDir != "":
 		return dbcopy.Donor{}, dbcopy.NoDonorError("with a separate wal-dir, a seed cannot be replaced in one step")

@@ -188,7 +188,7 @@ func TestJoiningRefused(t *testing.T) {
 			if !tt.removed {
 				f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.Denied, What: "list", Err: errors.New("no such user")}}
 			}
-			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoCopy = true })
+			r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoDatabaseCopy = true })
 			if tt.removed {
 				r.sees("not connected")
 				for _, m := range f.Listed.Members[:2] {
@@ -213,7 +213,7 @@ func TestOldRecords(t *testing.T) {
 	f.Listed.Members = f.Listed.Members[:2] // m3 is new
 	l.forget("m2")
 	l.dns("m2old", l.ip(2))
-	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoCopy = true })
+	r := nodes[2].start(t, joinsAs(&changingCluster{f, 0}, decision.Join), func(c *Config) { c.NoDatabaseCopy = true })
 	r.sees("discovery does not list")
 	l.forget("m2old")
 	l.dns("m2", l.ip(2))
@@ -230,7 +230,7 @@ func TestInvitedLate(t *testing.T) {
 	mine := &f.Listed.Members[2]
 	mine.Name, mine.ClientURLs, mine.IsLearner = "", nil, true
 	f.Agreeing = 2
-	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoCopy = true }).sees("not connected")
+	nodes[2].start(t, joinsAs(&changingCluster{f, 1}, decision.Refuse), func(c *Config) { c.NoDatabaseCopy = true }).sees("not connected")
 }
 
 // TestLearnerStartedHere: the etcd of this disk has published itself as a learner, and was killed
@@ -247,7 +247,7 @@ func TestLearnerStartedHere(t *testing.T) {
 		if released {
 			n.release(t)
 		}
-		r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoCopy = true })
+		r := n.start(t, joinsAs(f, decision.Join), func(c *Config) { c.NoDatabaseCopy = true })
 		if released {
 			r.ok()
 		} else {

@@ -134,12 +134,12 @@ func TestSetAsideIsLoggedOnlyIfTheSeedWasMoved(t *testing.T) {
 	}
 }
 
-// onDisk gives the agent a data directory, which is empty.
+// idOnDisk gives the agent a data directory, which is empty.
 func (a *agent) onDisk(t *testing.T) {
 	t.Helper()
-	a.Etcd.DataDir, a.found = t.TempDir(), &peerset.Set{Self: 2}
+	a.Etcd.DataDir, a.discovered = t.TempDir(), &peerset.Set{Self: 2}
 	for _, m := range a.plan.Members {
-		a.found.Peers = append(a.found.Peers, discovery.Peer{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+		a.discovered.Peers = append(a.discovered.Peers, discovery.Peer{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 	}
 	if err := a.reinspect(); err != nil {
 		t.Fatal(err)
@@ -216,7 +216,7 @@ func TestSignalInGracePeriod(t *testing.T) {
 		stop()
 		_, inWait := a.perform(ctx, decision.Outcome{Step: decision.StepWait, Rule: rule})
 		a.mustPoll(t)
-		for _, err := range []error{inWait, a.stopped(ctx)} {
+		for _, err := range []error{inWait, a.stoppedWaitError(ctx)} {
 			hints := strings.Join(exit.Describe(err).Hints, "")
 			if strings.Contains(hints, "--replace-after 5m0s starts again") != wantHint {
 				t.Errorf("%s: %v, hints %q", rule, err, hints)

@@ -20,8 +20,8 @@ import (
 // memberList is etcd's initial-cluster as this run has corrected it. Data on the disk and a running
 // cluster extend it, and a snapshot replaces it. With a discovery source it has no entries.
 type memberList struct {
-	entries peerset.List // never modified in place, because the watcher's finder shares it
-	self    string       // the name of this node's entry; "" if etcd's configuration identifies the entry
+	entries  peerset.List // never modified in place, because the watcher's finder shares it
+	selfName string       // the name of this node's entry; "" if etcd's configuration identifies the entry
 }
 
 // extend adds the members whose peer URLs the list lacks.
@@ -33,7 +33,7 @@ func (l *memberList) replace(m restore.Members) (changed bool) {
 	if len(m.List) > 1 && slices.EqualFunc(m.List, l.entries, sameEntry) {
 		return false
 	}
-	*l = memberList{entries: m.List, self: m.Self}
+	*l = memberList{entries: m.List, selfName: m.Self}
 	return true
 }
 
@@ -62,12 +62,12 @@ func (a *agent) reconcileWithData(s *seed.State) {
 	}
 	listed := func(m seed.Member) bool { return s.Self != nil && hosturl.Share(m.PeerURLs, s.Self.PeerURLs) }
 	s.PackageDefault = s.PackageDefault && !slices.ContainsFunc(a.list.entries, listed)
-	if a.joins() { // a removed member must know whom to ask
-		a.list.extend(othersThan(s.Members, s.MemberID))
+	if a.mayJoin() { // a removed member must know whom to ask
+		a.list.extend(membersExcept(s.Members, s.MemberID))
 	}
 	// The cluster of a pending seed has never run, unless the seed was made to join it.
 	if !s.Pending || (s.Record != nil && s.Record.Kind == seed.RecordJoin) {
-		a.own.onDisk = s.ClusterID.String()
+		a.ownCluster.idOnDisk = s.ClusterID.String()
 	}
 }
 
@@ -75,7 +75,7 @@ func (a *agent) reconcileWithData(s *seed.State) {
 // disk. No etcd connects to a removed member, so a stale list could not find the cluster again.
 // Data that was moved aside may be years old, and therefore does not overrule a list with other members.
 func (a *agent) addMembersOfInterruptedJoin() {
-	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan != nil || a.recovers() {
+	if !a.Discovery.FromInitialCluster() || !a.disk.Empty() || a.plan != nil || a.isRecovery() {
 		return
 	}
 	list := a.list.entries
@@ -83,16 +83,16 @@ func (a *agent) addMembersOfInterruptedJoin() {
 		if slices.ContainsFunc(list, func(m seed.Member) bool { return hosturl.Share(m.PeerURLs, note.PeerURLs) }) {
 			a.list.extend(note.Others)
 		}
-	} else if len(list) == 1 && a.joins() && a.restoreList.settings == nil {
+	} else if len(list) == 1 && a.mayJoin() && a.restoreList.settings == nil {
 		if old := a.lastSetAside(); old != nil {
-			a.list.extend(othersThan(old.Members, old.MemberID))
-			a.restoreList.traced = a.list.entries[1:]
+			a.list.extend(membersExcept(old.Members, old.MemberID))
+			a.restoreList.fromSetAsideData = a.list.entries[1:]
 		}
 	}
 }
 
-// othersThan returns the members that have a peer URL, except for the one with the given ID.
-func othersThan(members []seed.Member, id types.ID) []seed.Member {
+// membersExcept returns the members that have a peer URL, except for the one with the given ID.
+func membersExcept(members []seed.Member, id types.ID) []seed.Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m seed.Member) bool { return m.ID == id || len(m.PeerURLs) == 0 })
 }
 
@@ -105,7 +105,7 @@ func (c *Config) expectsCluster(s *seed.State) bool {
 // join. In a list of several, the barrier stops a node beside its running cluster. It does not stop removed
 // members that list only each other, so beside their data the traces count in any list.
 func (c *Config) joinInterrupted(s *seed.State) bool {
-	if !c.Discovery.FromInitialCluster() || c.recovers() || joinTrace(s) == "" {
+	if !c.Discovery.FromInitialCluster() || c.isRecovery() || joinTrace(s) == "" {
 		return false
 	}
 	configured, _ := c.Etcd.EffectiveMembers() // a list that cannot be parsed leads to no plan
@@ -144,9 +144,9 @@ func seedMembers(listed []barrier.Member) (members []seed.Member) {
 	return members
 }
 
-// addedResult describes a member that joins by itself. etcd insists on a list with exactly the cluster's
+// addedByHandResult describes a member that joins by itself. etcd insists on a list with exactly the cluster's
 // members, so it gets the cluster's own.
-func addedResult(r *Result, view *barrier.View, self *seed.Member) (initialCluster string) {
+func addedByHandResult(r *Result, view *barrier.View, self *seed.Member) (initialCluster string) {
 	answer, _ := decision.NeverStarted(view)
 	r.ClusterID = answer.ClusterID
 	r.Name = self.Name

@@ -18,42 +18,42 @@ import (
 // ownCluster is what a node without a discovery source has found out about its running cluster.
 type ownCluster struct {
 	decision.Ownership
-	onDisk   string // the cluster of the data that this run has found in the directory
-	listened bool   // the members of a running cluster have had time to connect
-	// addedSince is since when the cluster lists this node as never started. It is a time since boot, or 0.
-	addedSince time.Duration
+	idOnDisk       string // the cluster of the data that this run has found in the directory
+	awaitedCallers bool   // the members of a running cluster have had time to connect
+	// unstartedSince is since when the cluster lists this node as never started. It is a time since boot, or 0.
+	unstartedSince time.Duration
 
-	callers []barrier.Caller     // every etcd that has connected during this run
-	answers []barrier.EtcdAnswer // the last answers of those outside the plan
+	callers       []barrier.Caller     // every etcd that has connected during this run
+	callerAnswers []barrier.EtcdAnswer // the last answers of those outside the plan
 
 	setAside    *seed.State // the data of a removed member in the directory, or nil
 	setAsideFor *seed.State // the state of the directory in which setAside was looked up
 }
 
-// noteAdded records whether the cluster lists this node as a member that has never started.
-func (o *ownCluster) noteAdded(view *barrier.View, clock func() time.Duration) {
+// noteUnstarted records whether the cluster lists this node as a member that has never started.
+func (o *ownCluster) noteUnstarted(view *barrier.View, clock func() time.Duration) {
 	if _, added := decision.NeverStarted(view); !added {
-		o.forgetAdded()
-	} else if o.addedSince == 0 {
-		o.addedSince = clock()
+		o.forgetUnstarted()
+	} else if o.unstartedSince == 0 {
+		o.unstartedSince = clock()
 	}
 }
 
 // forgetCluster drops the choice of a cluster until the next round.
 func (o *ownCluster) forgetCluster() { o.Ownership = decision.Ownership{} }
 
-// forgetAdded restarts the time for which this node has been listed as never started.
-func (o *ownCluster) forgetAdded() { o.addedSince = 0 }
+// forgetUnstarted restarts the time for which this node has been listed as never started.
+func (o *ownCluster) forgetUnstarted() { o.unstartedSince = 0 }
 
-// addedForASecond reports whether this node had been listed so for a second at the given time since boot.
-func (o *ownCluster) addedForASecond(at time.Duration) bool {
-	return o.addedSince > 0 && at-o.addedSince >= time.Second
+// unstartedForASecond reports whether this node had been listed so for a second at the given time since boot.
+func (o *ownCluster) unstartedForASecond(at time.Duration) bool {
+	return o.unstartedSince > 0 && at-o.unstartedSince >= time.Second
 }
 
 // choosesCluster reports whether this node must find out by itself which running cluster is its own.
 // A discovery source determines that, and so does data on the disk.
 func (a *agent) choosesCluster() bool {
-	return a.Discovery.FromInitialCluster() && a.disk.Empty() && a.plan != nil && !a.recovers()
+	return a.Discovery.FromInitialCluster() && a.disk.Empty() && a.plan != nil && !a.isRecovery()
 }
 
 // chooseOwnCluster runs after each round. It finds this node's cluster, hides the etcds of all others from
@@ -68,10 +68,10 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 	if !a.choosesCluster() {
 		return nil
 	}
-	own := &a.own
-	own.Ownership = decision.OwnCluster(a.evidence())
-	if own.Basis.NeedsListening() && !own.listened && !a.dry {
-		own.listened = listen(ctx, listenAloneTime-a.port.age())
+	own := &a.ownCluster
+	own.Ownership = decision.OwnCluster(a.clusterEvidence())
+	if own.Basis.NeedsListening() && !own.awaitedCallers && !a.dry {
+		own.awaitedCallers = awaitCallers(ctx, listenAloneTime-a.port.age())
 		a.markRoundStale() // the next round also asks those who have connected meanwhile
 		return nil
 	}
@@ -81,29 +81,29 @@ func (a *agent) chooseOwnCluster(ctx context.Context) error {
 		a.view.HideOtherClusters("")
 	}
 	if !own.Basis.Found() {
-		own.forgetAdded()
+		own.forgetUnstarted()
 		return nil
 	}
-	if a.join.follow(own.ClusterID) {
-		own.forgetAdded()
+	if a.join.followCluster(own.ClusterID) {
+		own.forgetUnstarted()
 	}
 	a.view.HideOtherClusters(own.ClusterID)
-	own.noteAdded(&a.view, a.clock)
-	if a.lookupDue() { // its result may put the restore first, whose list must not have this cluster's members
+	own.noteUnstarted(&a.view, a.clock)
+	if a.revisionLookupDue() { // its result may put the restore first, whose list must not have this cluster's members
 		return nil
 	}
 	return a.extendList()
 }
 
-// evidence collects what decision.OwnCluster needs.
-func (a *agent) evidence() *decision.Evidence {
+// clusterEvidence collects what decision.OwnCluster needs.
+func (a *agent) clusterEvidence() *decision.Evidence {
 	e := &decision.Evidence{
 		Self:          barrier.Member{Name: cmp.Or(a.Etcd.Name, a.plan.Self.Name), PeerURLs: a.plan.Self.PeerURLs},
 		NoPeerURL:     a.lacksPeerURL(a.plan.Self.PeerURLs),
-		ClusterOnDisk: a.own.onDisk, Callers: outsidePlan(a.own.callers, a.plan), Answers: a.own.answers,
+		ClusterOnDisk: a.ownCluster.idOnDisk, Callers: outsidePlan(a.ownCluster.callers, a.plan), Answers: a.ownCluster.callerAnswers,
 	}
 	if len(a.plan.Members) > 1 { // a list of one has no barrier, so there a caller counts until the run ends
-		e.Callers = slices.DeleteFunc(e.Callers, func(c barrier.Caller) bool { return a.clock()-c.At > callerTime })
+		e.Callers = slices.DeleteFunc(e.Callers, func(c barrier.Caller) bool { return a.clock()-c.At > callerExpiry })
 	}
 	if r := a.state.Removal; r != nil && hosturl.Share(r.PeerURLs, a.plan.Self.PeerURLs) {
 		e.ClusterOnDisk = r.ClusterID.String()
@@ -144,21 +144,21 @@ func (a *agent) lastSetAside() *seed.State {
 	if a.state == nil || !a.disk.Empty() {
 		return nil
 	}
-	if a.own.setAsideFor != a.state {
-		a.own.setAside = seed.LastSetAside(a.state)
-		a.own.setAsideFor = a.state
+	if a.ownCluster.setAsideFor != a.state {
+		a.ownCluster.setAside = seed.LastSetAside(a.state)
+		a.ownCluster.setAsideFor = a.state
 	}
-	return a.own.setAside
+	return a.ownCluster.setAside
 }
 
 // extendList adds the members of this node's cluster to etcd's own list, which is rarely updated after
 // the bootstrap. The plan is then made again.
 func (a *agent) extendList() error {
 	list := a.list // a copy, because too long a list is discarded
-	for i := range a.own.Answers {
-		members := seedMembers(a.own.Answers[i].Members)
+	for i := range a.ownCluster.Answers {
+		members := seedMembers(a.ownCluster.Answers[i].Members)
 		list.extend(members)
-		a.restoreList.traced = restore.Omitted(a.restoreList.traced, members)
+		a.restoreList.fromSetAsideData = restore.Omitted(a.restoreList.fromSetAsideData, members)
 	}
 	added := len(list.entries) - len(a.list.entries)
 	if added == 0 || len(list.entries) > barrier.MaxMembers {

@@ -20,7 +20,7 @@ const omittedInterval = time.Second
 type omittedEntries struct {
 	entries   []seed.Member
 	listingMe []barrier.PeerView // the entries at which such an etcd has answered the last request
-	asked     time.Time
+	askedAt   time.Time
 }
 
 // ask requests the member list at each entry that the plan lacks.
@@ -30,7 +30,7 @@ func (o *omittedEntries) ask(ctx context.Context, b *barrier.Barrier, plan *seed
 		o.listingMe = nil
 		return
 	}
-	if time.Since(o.asked) < omittedInterval {
+	if time.Since(o.askedAt) < omittedInterval {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
@@ -48,5 +48,5 @@ func (o *omittedEntries) ask(ctx context.Context, b *barrier.Barrier, plan *seed
 	}
 	wg.Wait()
 	o.listingMe = slices.DeleteFunc(peers, func(p barrier.PeerView) bool { return p.Last.Kind != barrier.Etcd })
-	o.asked = time.Now()
+	o.askedAt = time.Now()
 }

@@ -25,33 +25,33 @@ type restoreMembers struct {
 	configured *restore.Settings
 	location   *restore.Location
 	// settings are those of the first choice. They are nil until then.
-	settings  *restore.Settings
-	chosen    restore.Members
-	snapshot  []seed.Member // the members of the snapshot that was read last
-	unstarted []seed.Member // those of them that had never started
-	omitted   omittedEntries
-	// traced are the entries that only data which was moved aside has added to the list. They help to
+	settings   *restore.Settings
+	chosen     restore.Members
+	inSnapshot []seed.Member // the members of the snapshot that was read last
+	unstarted  []seed.Member // those of them that had never started
+	omitted    omittedEntries
+	// fromSetAsideData are the entries that only data which was moved aside has added to the list. They help to
 	// find a running cluster, but may be years old and are no members of a restore.
-	traced []seed.Member
+	fromSetAsideData []seed.Member
 
-	obstacle error         // why the last attempt has failed although the node must keep waiting, or nil
-	retryAt  time.Time     // when the next attempt may follow that failure
-	backoff  time.Duration // the shortest pause after it, which doubles with each failure
+	attemptErr error         // why the last attempt has failed although the node must keep waiting, or nil
+	retryAt    time.Time     // when the next attempt may follow that failure
+	backoff    time.Duration // the shortest pause after it, which doubles with each failure
 }
 
 // restoreMembers returns the state at the start of a run.
 func (c *Config) restoreMembers() restoreMembers {
-	if !c.Discovery.FromInitialCluster() || c.Restore == nil || c.recovers() {
+	if !c.Discovery.FromInitialCluster() || c.Restore == nil || c.isRecovery() {
 		return restoreMembers{}
 	}
 	s := c.listSettings()
-	s.NamedFile = true // until readsFirst has found a location
+	s.NamedFile = true // until needsSnapshotFirst has found a location
 	return restoreMembers{configured: &s, location: c.Restore.Location}
 }
 
-// readsFirst reports whether an empty node must read the snapshot to know its members. It may look at
+// needsSnapshotFirst reports whether an empty node must read the snapshot to know its members. It may look at
 // a local path, which can take a second, so a member with data does not call it.
-func (m *restoreMembers) readsFirst() bool {
+func (m *restoreMembers) needsSnapshotFirst() bool {
 	s := m.configured
 	if s == nil {
 		return false
@@ -66,7 +66,7 @@ func (m *restoreMembers) readsFirst() bool {
 // snapshot has named the members.
 func (c *Config) SizeAwaitsSnapshot() bool {
 	m := c.restoreMembers()
-	return c.Discovery.Size > len(c.Discovery.List) && m.readsFirst()
+	return c.Discovery.Size > len(c.Discovery.List) && m.needsSnapshotFirst()
 }
 
 // listSettings returns the settings that the configuration alone determines.
@@ -78,10 +78,10 @@ func (c *Config) listSettings() restore.Settings {
 	return s
 }
 
-// snapshotFirst reports whether the members of a new cluster still depend on an unread snapshot. After an
+// membersAwaitSnapshot reports whether the members of a new cluster still depend on an unread snapshot. After an
 // interrupted join they do not: the node may have been removed from a cluster that still runs.
-func (a *agent) snapshotFirst() bool {
-	return a.disk.Empty() && a.restoreList.readsFirst() && a.restore.Unread(&a.view) && !a.joinInterrupted(a.state)
+func (a *agent) membersAwaitSnapshot() bool {
+	return a.disk.Empty() && a.restoreList.needsSnapshotFirst() && a.restore.Unread(&a.view) && !a.joinInterrupted(a.state)
 }
 
 // snapshotBeforeCluster reports whether the snapshot is read although etcds answer, none of which lists
@@ -91,26 +91,26 @@ func (a *agent) snapshotFirst() bool {
 // entries are empty too, as they are after the loss of all disks. Even then one failed read is enough,
 // so that a failing location does not block a join.
 func (a *agent) snapshotBeforeCluster() bool {
-	if !a.snapshotFirst() {
+	if !a.membersAwaitSnapshot() {
 		return false
 	}
-	if a.own.Basis == decision.Unrelated {
+	if a.ownCluster.Basis == decision.Unrelated {
 		// The list of a new cluster ends with a refusal here, which a failing location must not delay.
-		refuses := a.restoreList.obstacle != nil && !a.joins() && a.restoreList.configured.DescribesNewCluster()
-		return a.own.ClusterID == "" && !refuses
+		refuses := a.restoreList.attemptErr != nil && !a.mayJoin() && a.restoreList.configured.DescribesNewCluster()
+		return a.ownCluster.ClusterID == "" && !refuses
 	}
-	untried := a.restoreList.settings == nil && a.restoreList.obstacle == nil && !a.dry
+	untried := a.restoreList.settings == nil && a.restoreList.attemptErr == nil && !a.dry
 	othersEmpty := slices.ContainsFunc(a.view.Peers, func(p barrier.PeerView) bool { return p.Last.Kind == barrier.Agent })
 	// With the list of a new cluster, a join waits only for a location that is known to have a snapshot.
 	worthReading := !a.restoreList.configured.DescribesNewCluster() || a.restore.Seen().Revision > 0
-	return a.own.Basis == decision.ByMajority && untried && (!a.joins() || (othersEmpty && worthReading))
+	return a.ownCluster.Basis == decision.ByMajority && untried && (!a.mayJoin() || (othersEmpty && worthReading))
 }
 
 // mustNotBootstrap reports whether an empty disk may only become part of a running cluster. A snapshot
 // whose members are known lifts the state "existing". A list of one would start without asking anyone,
 // so it must not once an etcd has connected.
 func (a *agent) mustNotBootstrap() bool {
-	if len(a.list.entries) == 1 && a.own.Basis != decision.NoCluster {
+	if len(a.list.entries) == 1 && a.ownCluster.Basis != decision.NoCluster {
 		return true
 	}
 	if a.restoreList.settings != nil {
@@ -123,13 +123,13 @@ func (a *agent) mustNotBootstrap() bool {
 // value if the location is empty and the cluster may start without one.
 func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	m := &a.restoreList
-	if !m.readsFirst() {
+	if !m.needsSnapshotFirst() {
 		return nil
 	}
 	if m.settings == nil {
 		s := a.listSettings()
-		s.List = restore.Omitted(a.list.entries, m.traced)
-		s.Self = seed.Member{Name: a.found.Peer().Name, PeerURLs: a.found.Peer().PeerURLs}
+		s.List = restore.Omitted(a.list.entries, m.fromSetAsideData)
+		s.Self = seed.Member{Name: a.discovered.Peer().Name, PeerURLs: a.discovered.Peer().PeerURLs}
 		s.NamedFile = a.restore.NamedFile()
 		m.settings = &s
 	}
@@ -139,7 +139,7 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	// names them, it needs --size 1.
 	known := a.list.entries
 	if m.settings.Size == 1 {
-		known = restore.Omitted(known, m.traced)
+		known = restore.Omitted(known, m.fromSetAsideData)
 	}
 	if len(chosen.List) <= 1 && len(known) > 1 {
 		return nil
@@ -148,13 +148,13 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 		return diagnosis.RestoreSizeDiffers(m.settings.Size, chosen.List, snapshot.Started())
 	}
 	m.chosen = chosen
-	m.snapshot = restore.Distinct(snapshot.Members)
-	m.unstarted = restore.Omitted(m.snapshot, snapshot.Started())
+	m.inSnapshot = restore.Distinct(snapshot.Members)
+	m.unstarted = restore.Omitted(m.inSnapshot, snapshot.Started())
 	switch {
 	case chosen.Origin == restore.Nobody:
 		return nil
-	case chosen.Origin == restore.OnlyThisNode && len(m.snapshot) > 1:
-		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.snapshot))
+	case chosen.Origin == restore.OnlyThisNode && len(m.inSnapshot) > 1:
+		a.warnOf(diagnosis.RestoresAlone(m.settings.Self, m.inSnapshot))
 	case chosen.Origin == restore.SnapshotMembers:
 		a.Log.Info("the members of the restored cluster are those of the snapshot",
 			zap.String("members", etcdconf.FormatInitialCluster(chosen.List)))
@@ -170,20 +170,20 @@ func (a *agent) chooseMembers(snapshot restore.Recorded) error {
 	if !a.list.replace(chosen) {
 		return nil
 	}
-	a.port.restartAge() // the next barrier must listen for a running cluster again
+	a.port.resetAge() // the next barrier must listen for a running cluster again
 	return a.listChanged()
 }
 
-// listenedFirst gives a running cluster time to connect before the snapshot is touched. It returns
+// listenBeforeSnapshot gives a running cluster time to connect before the snapshot is touched. It returns
 // false if the loop must observe again.
-func (a *agent) listenedFirst(ctx context.Context) bool {
+func (a *agent) listenBeforeSnapshot(ctx context.Context) bool {
 	listen := listenTime
 	if len(a.plan.Members) == 1 {
 		listen = listenAloneTime
 	}
-	left := listen - time.Since(a.port.opened)
+	left := listen - time.Since(a.port.firstOpenedAt)
 	if deadline, limited := ctx.Deadline(); limited { // the restore itself needs time, too
-		left = min(left, deadline.Sub(a.port.opened)/4-time.Since(a.port.opened))
+		left = min(left, deadline.Sub(a.port.firstOpenedAt)/4-time.Since(a.port.firstOpenedAt))
 	}
 	if left > 0 {
 		a.awaitChange(ctx, left)
@@ -203,7 +203,7 @@ const clusterWatchInterval = time.Second
 // The function stop ends the watch, and reports whether an etcd has appeared.
 func (a *agent) untilClusterAppears(ctx context.Context) (watched context.Context, stop func() bool) {
 	b := a.barrier
-	if b == nil || !a.Discovery.FromInitialCluster() || a.recovers() {
+	if b == nil || !a.Discovery.FromInitialCluster() || a.isRecovery() {
 		return ctx, func() bool { return false }
 	}
 	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
@@ -247,13 +247,13 @@ const (
 // postpone records a failed attempt of a node whose cluster may still return. The pause grows with the
 // time that the attempt took, so that a large damaged snapshot is not downloaded without a break.
 func (m *restoreMembers) postpone(obstacle error, took time.Duration) {
-	m.obstacle = obstacle
+	m.attemptErr = obstacle
 	m.backoff = min(max(2*m.backoff, time.Second), maxBackoff)
 	m.retryAt = time.Now().Add(min(max(4*took, m.backoff), maxRetryPause))
 }
 
-// forgetObstacle records an attempt that needs no such wait.
-func (m *restoreMembers) forgetObstacle() { m.obstacle = nil }
+// forgetAttemptErr records an attempt that needs no such wait.
+func (m *restoreMembers) forgetAttemptErr() { m.attemptErr = nil }
 
 // facts describes the choice of members for a message.
 func (m *restoreMembers) facts() diagnosis.RestoreMembers {
@@ -261,7 +261,7 @@ func (m *restoreMembers) facts() diagnosis.RestoreMembers {
 		Chosen:       m.settings != nil,
 		Unasked:      m.omitted.entries,
 		FromSnapshot: m.chosen.Origin == restore.SnapshotMembers,
-		Snapshot:     m.snapshot,
+		Snapshot:     m.inSnapshot,
 		Unstarted:    m.unstarted,
 	}
 }

@@ -16,20 +16,20 @@ import (
 
 // comparesRevision reports whether only etcd's list would add this node to the running cluster.
 func (a *agent) comparesRevision() bool {
-	return a.choosesCluster() && a.own.Basis == decision.ByMajority && a.joins()
+	return a.choosesCluster() && a.ownCluster.Basis == decision.ByMajority && a.mayJoin()
 }
 
-// lookupDue reports whether the location must be read before the cluster is polled. In that order, a
+// revisionLookupDue reports whether the location must be read before the cluster is polled. In that order, a
 // snapshot that the cluster saves meanwhile cannot be ahead of it.
-func (a *agent) lookupDue() bool { return a.comparesRevision() && a.restore.LookupDue() }
+func (a *agent) revisionLookupDue() bool { return a.comparesRevision() && a.restore.LookupDue() }
 
 // lookUpRevision reads the revision of the location's snapshots. The time does not count for --timeout,
 // so that an unresponsive location prevents no join.
 func (a *agent) lookUpRevision() {
 	began := time.Now()
-	err := a.restore.LookUp(a.limit.unlimited)
-	a.limit.credit += time.Since(began)
-	if err != nil && a.restore.Seen().Revision == 0 && !sleep.Canceled(a.limit.unlimited) {
+	err := a.restore.LookUp(a.timeLimit.unlimited)
+	a.timeLimit.credit += time.Since(began)
+	if err != nil && a.restore.Seen().Revision == 0 && !sleep.Canceled(a.timeLimit.unlimited) {
 		a.warnOf(diagnosis.RevisionUnknown(a.Restore.Source.Name(), err))
 	}
 }
@@ -48,5 +48,5 @@ var errReadDelaysJoin = fmt.Errorf("no answer for %v: %w", restore.LookupTime, c
 // readDelaysJoin reports whether a node with the list of a new cluster reads its snapshot beside an etcd
 // that it may yet join. An unresponsive location must not prevent that join.
 func (a *agent) readDelaysJoin() bool {
-	return a.joins() && a.snapshotFirst() && a.restoreList.configured.DescribesNewCluster() && countEtcds(&a.view) > 0
+	return a.mayJoin() && a.membersAwaitSnapshot() && a.restoreList.configured.DescribesNewCluster() && countEtcds(&a.view) > 0
 }

@@ -19,7 +19,7 @@ func (a *agent) findListenAddr() (err error) {
 	if !a.Handoff.ListenSelf || len(a.Etcd.WildcardURLs()) == 0 {
 		return nil
 	}
-	search := handoff.AddrSearch{Finder: a.finder(), Found: a.found, Last: a.port.listenAddr}
+	search := handoff.AddrSearch{Finder: a.finder(), Found: a.discovered, LastAddr: a.port.listenAddr}
 	switch {
 	case a.state.Self != nil:
 		search.PeerURLs = a.state.Self.PeerURLs
@@ -29,10 +29,10 @@ func (a *agent) findListenAddr() (err error) {
 		search.Members = a.plan.Members
 	}
 	if !a.disk.Empty() {
-		search.Seen = a.restart.Seen
+		search.SeenPeers = a.restart.SeenPeers
 		search.Finder = a.restartFinder(a.restartNode())
 	}
-	a.port.listenAddr, err = search.Find(a.limit.unlimited) // --timeout alone does not stop a restart
+	a.port.listenAddr, err = search.Find(a.timeLimit.unlimited) // --timeout alone does not stop a restart
 	return err
 }
 
@@ -49,7 +49,7 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 	}
 	wait := progress.Wait{For: "this member's address"}.Because(exit.Describe(absent))
 	if err := a.pauseRestart(ctx, listenSelfPause, wait); err != nil {
-		return true, a.interrupted(err)
+		return true, a.signalError(err)
 	}
 	if sleep.Expired(ctx) {
 		return true, absent

@@ -22,10 +22,10 @@ func Init(ctx context.Context, cfg Config, dry bool) (_ *Result, err error) {
 	a := newAgent(cfg)
 	a.warnOfConfig()
 	if a.RestartCheck != decision.CheckOff {
-		a.warnOfAll(restartcheck.Expiry(a.Etcd))
+		a.warnOfAll(restartcheck.CertExpiryWarnings(a.Etcd))
 	}
-	a.limit = timeLimit{unlimited: ctx}
-	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.recovers() {
+	a.timeLimit = timeLimit{unlimited: ctx}
+	if a.RestartCheck != decision.CheckLocal && a.RestartCheck != decision.CheckOff && !a.isRecovery() {
 		a.restart.roundTime = cmp.Or(a.roundTime, restartcheck.RoundTime)
 	}
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
@@ -55,14 +55,14 @@ func (a *agent) loop(ctx context.Context) error {
 	cancel := func() {}
 	defer func() { cancel() }() //nolint:gocritic // extended may replace it
 	for {
-		ctx, cancel = a.limit.extended(ctx, cancel, a.Timeout) //nolint:fatcontext // All derive from the unlimited one, and do not nest.
+		ctx, cancel = a.timeLimit.extended(ctx, cancel, a.Timeout) //nolint:fatcontext // All derive from the unlimited one, and do not nest.
 		if err := a.observe(ctx); err != nil {
 			return err
 		}
-		a.watched.Store(a.finder())
+		a.watcherFinder.Store(a.finder())
 		a.updateBootWait()
 		out := a.decide(a.input(sleep.Expired(ctx)))
-		a.limit.credit += a.restore.boot.timeoutChange(out, time.Now())
+		a.timeLimit.credit += a.restore.boot.timeoutChange(out, time.Now())
 		a.rule = out.Rule
 		var done bool
 		err := a.checkWritable(out.Step)
@@ -77,7 +77,7 @@ func (a *agent) loop(ctx context.Context) error {
 		case err != nil, done:
 			return err
 		default:
-			a.waits.unlocked()
+			a.waits.forgetLock()
 		}
 	}
 }
@@ -96,9 +96,9 @@ func (a *agent) perform(ctx context.Context, out decision.Outcome) (done bool, e
 		return a.dryAct(ctx, out)
 	}
 	if sleep.Expired(ctx) && !a.outlastsTimeout(out.Step) {
-		return true, a.tooLate(ctx, out.Step)
+		return true, a.timeoutError(ctx, out.Step)
 	}
-	a.waits.noteStep(out, a.joins()) // mayPerform may report a new wait
+	a.waits.noteStep(out, a.mayJoin()) // mayPerform may report a new wait
 	if ok, err := a.mayPerform(ctx, out); !ok {
 		return err != nil, err
 	}
@@ -142,11 +142,11 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 
 	// A restart.
 	case decision.StepProbe:
-		return false, a.orInterrupted(ctx, a.probeOwn(ctx))
+		return false, a.orSignalError(ctx, a.probeOwnURL(ctx))
 	case decision.StepAwaitDiscovery:
-		return false, a.orInterrupted(ctx, a.awaitDiscovery(ctx))
+		return false, a.orSignalError(ctx, a.awaitDiscovery(ctx))
 	case decision.StepAskPeers:
-		return false, a.orInterrupted(ctx, a.askPeers(ctx))
+		return false, a.orSignalError(ctx, a.askPeers(ctx))
 
 	// A restore.
 	case decision.StepStage:
@@ -168,7 +168,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 	case decision.StepKeep:
 		return a.keep(ctx)
 	case decision.StepGiveUp:
-		return a.giveUp(ctx, out)
+		return a.giveUpJoin(ctx, out)
 	case decision.StepRevoke:
 		return true, a.holdingAnswers(func() error { return a.revoke(out) })
 	case decision.StepRefuse:
@@ -180,7 +180,7 @@ func (a *agent) act(ctx context.Context, out decision.Outcome) (done bool, err e
 // refuse ends the run with the rule's message, unless a signal has ended it first.
 func (a *agent) refuse(ctx context.Context, out decision.Outcome) error {
 	if sleep.Canceled(ctx) {
-		return a.stopped(ctx)
+		return a.stoppedWaitError(ctx)
 	}
 	return a.refusal(ctx, out)
 }
@@ -189,7 +189,7 @@ func (a *agent) refuse(ctx context.Context, out decision.Outcome) error {
 // restart: its lookups have their own limit, and its waits end at once.
 func (a *agent) outlastsTimeout(step decision.Step) bool {
 	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
-	return ends || step == decision.StepAskPeers || (a.restarts() && step != decision.StepSetAside)
+	return ends || step == decision.StepAskPeers || (a.isRestart() && step != decision.StepSetAside)
 }
 
 // holdingAnswers runs a step that changes the directory. Peers that ask meanwhile get the
@@ -205,7 +205,7 @@ func (a *agent) holdingAnswers(step func() error) error {
 func (a *agent) input(expired bool) decision.Input {
 	in := decision.Input{
 		Disk: a.disk, Discovered: a.restart.Discovered, DiscoveryMayBeCached: a.restart.cachePause > 0,
-		PeersAsked: a.asked, View: a.view, Running: a.join.tracker.Running,
+		PeersAsked: a.peersAsked, View: a.view, Running: a.join.tracker.Running,
 		TimedOut: expired, NoVolumeMarker: a.unmarkedDir() != "", SnapshotUnread: a.disk.Empty() && a.restore.Due(&a.view),
 		Policy: decision.Policy{
 			NoBarrier: a.Quorum == QuorumNone, Without: a.Without, StateExisting: a.mustNotBootstrap(), IfRunning: a.IfRunning,
@@ -213,23 +213,23 @@ func (a *agent) input(expired bool) decision.Input {
 			CustomBootstrap:    a.Restore != nil || a.MissedRestore != nil || a.EnableAuth,
 		},
 	}
-	if !a.seeded && (a.disk != decision.DiskRemoved || a.joins()) {
+	if !a.seeded && (a.disk != decision.DiskRemoved || a.mayJoin()) {
 		in.Restart = a.restart.peersVerdict(a.state)
 	}
-	in.MembersFromSnapshot = a.snapshotFirst()
-	in.JustBooted = a.restore.boot.holds
+	in.MembersFromSnapshot = a.membersAwaitSnapshot()
+	in.JustBooted = a.restore.boot.blocksRestore
 	in.OtherData = len(a.dataBesideRestore()) > 0
-	in.Cluster = a.own.Basis
-	in.UnlistedCaller = a.bootstrap.caller.Kind == barrier.Etcd
-	in.UnstartedForASecond = a.own.addedForASecond(a.began)
-	in.BeganMemberChange = a.join.changing || (a.state != nil && a.state.Removal != nil)
+	in.Cluster = a.ownCluster.Basis
+	in.UnlistedCaller = a.bootstrap.unlistedCaller.Kind == barrier.Etcd
+	in.UnstartedForASecond = a.ownCluster.unstartedForASecond(a.roundBegan)
+	in.BeganMemberChange = a.join.beganMemberChange || (a.state != nil && a.state.Removal != nil)
 	in.Running.LearnerAddedByHand = a.join.tracker.Invited
 	if r := a.unfinishedRemoval(); r != nil && r.Invited {
 		in.Running.LearnerAddedByHand = true // a run that was killed had taken the learner over
 	}
 	if a.plan != nil {
 		in.Members = len(a.plan.Members)
-		if !a.asked {
+		if !a.peersAsked {
 			in.View.Plan = barrierPlan(a.plan)
 		}
 	}

@@ -67,7 +67,7 @@ func (a *agent) seesAs(start barrier.Start, peers map[string]barrier.ProbeResult
 		r.Peers = append(r.Peers, s)
 	}
 	start.Nonce, start.Plan = "mine", plan
-	a.view, a.asked = barrier.NewMachine(start).Observe(r, 0).View(), true
+	a.view, a.peersAsked = barrier.NewMachine(start).Observe(r, 0).View(), true
 }
 
 func (a *agent) sees(peers map[string]barrier.ProbeResult) {
@@ -207,7 +207,7 @@ func TestMessagesWithoutMoreFacts(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := a.stopped(ctx); !errors.Is(err, context.Canceled) {
+	if err := a.stoppedWaitError(ctx); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	a.reportState(&seed.State{Ignored: []string{"/d/x.tmp"}, Foreign: []string{"/d/y", "/d/lost+found"}, RecordProblem: "it cannot be read"})

@@ -21,7 +21,7 @@ func Discover(ctx context.Context, n Node, waitForSelf bool) (*peerset.Set, erro
 	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	var waiting lastWait
-	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: logonce.Wrap(n.Log), OnWait: waiting.before(n.OnWait)}
+	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: logonce.Wrap(n.Log), OnWait: waiting.recordThen(n.OnWait)}
 	facts := &diagnosis.Facts{Etcd: n.Etcd, Source: n.Discovery.Source, Pod: n.Discovery.Pod, Commands: n.Commands}
 	found, err := finder.Discover(ctx, waitForSelf)
 	if err != nil && waitForSelf && sleep.Canceled(ctx) {
@@ -71,7 +71,7 @@ func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, 
 	book.Update(peers)
 	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Log: n.Log}.Round(ctx, as)
 	if err != nil {
-		return view, settings(exit.ReasonPeerTLS, "cannot ask the peers", err)
+		return view, configError(exit.ReasonPeerTLS, "cannot ask the peers", err)
 	}
 	return view, nil
 }
@@ -87,8 +87,8 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 	}
 }
 
-// Ask probes the members of a plan once, and answers none.
-func (n *Node) Ask(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+// ProbeOnce probes the members of a plan once, and answers none.
+func (n *Node) ProbeOnce(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
 	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
 }
 

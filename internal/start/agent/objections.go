@@ -74,7 +74,7 @@ func (a *agent) checkObjectionsBefore(out decision.Outcome) error {
 // is set up neither to join nor to restore gets there as soon as it has found no running cluster.
 func (a *agent) startsEmptyCluster(out decision.Outcome) bool {
 	if out.Rule == decision.RuleWaitForPeers {
-		return !a.joins() && a.Restore == nil
+		return !a.mayJoin() && a.Restore == nil
 	}
 	bootstraps := out.Step == decision.StepPrepare || startsCluster(out.Step)
 	return bootstraps && a.plan.Restored == nil

@@ -31,7 +31,7 @@ func (a *agent) observe(ctx context.Context) error {
 	if err := a.checkSeeding(ctx); err != nil {
 		return err
 	}
-	if err := a.takeLookup(); err != nil {
+	if err := a.applyLookup(); err != nil {
 		return err
 	}
 	discoveryDue := a.restart.Discovered == decision.DiscoveredUnasked && a.disk != decision.DiskReleased && !a.disk.Empty()
@@ -42,24 +42,24 @@ func (a *agent) observe(ctx context.Context) error {
 		return err
 	}
 	if a.choosesCluster() { // before the round, whose answers must be recent when they are acted on
-		a.own.askCallers(ctx, a.barrier, a.plan)
+		a.ownCluster.askCallers(ctx, a.barrier, a.plan)
 		a.restoreList.omitted.ask(ctx, a.barrier, a.plan)
 	}
 	if a.disk == decision.DiskReleased { // Without this round, a copy of the disk would go unnoticed.
-		ctx = a.limit.unlimited
+		ctx = a.timeLimit.unlimited
 	}
 	view := a.round(ctx)
 	switch {
 	case sleep.Canceled(ctx):
-		return a.stopped(ctx)
+		return a.stoppedWaitError(ctx)
 	case ctx.Err() != nil:
 		return nil // a round that the timeout has cut off is incomplete
 	}
 	a.view = view
-	a.asked = view.Fresh
+	a.peersAsked = view.Fresh
 	a.warnOfCertificates(a.view.Peers)
 	a.scheduleLookup()
-	if a.Restore != nil && a.disk.Empty() && a.asked && a.restore.FollowPeers(&a.view, a.barrier) {
+	if a.Restore != nil && a.disk.Empty() && a.peersAsked && a.restore.FollowPeers(&a.view, a.barrier) {
 		return a.replan()
 	}
 	return a.chooseOwnCluster(ctx)
@@ -96,7 +96,7 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 	case a.seeding.err == nil:
 		a.seeding.passed = true
 	case sleep.Canceled(ctx):
-		return a.interrupted(context.Cause(ctx))
+		return a.signalError(context.Cause(ctx))
 	case needed:
 		return a.seeding.err
 	default:
@@ -109,13 +109,13 @@ func (a *agent) checkSeeding(ctx context.Context) error {
 
 // lastRound is the result of the last time that the peers were asked.
 type lastRound struct {
-	view  barrier.View
-	asked bool          // view is from a round that began after the last step
-	began time.Duration // when that round began, since boot
+	view       barrier.View
+	peersAsked bool          // view is from a round that began after the last step
+	roundBegan time.Duration // when that round began, since boot
 }
 
 // markRoundStale makes the next decision wait for a new round. Messages may still quote the old one.
-func (r *lastRound) markRoundStale() { r.asked = false }
+func (r *lastRound) markRoundStale() { r.peersAsked = false }
 
 // discardRound forgets the answers, because they were given for another plan or another CA.
 func (r *lastRound) discardRound() {
@@ -126,9 +126,9 @@ func (r *lastRound) discardRound() {
 // resetRound returns to the state before the first round.
 func (r *lastRound) resetRound() { *r = lastRound{} }
 
-// maxCuts limits how often a round is repeated because a peer's address has changed during it. Some
+// maxRoundRestarts limits how often a round is repeated because a peer's address has changed during it. Some
 // sources return other addresses at each lookup.
-const maxCuts = 2
+const maxRoundRestarts = 2
 
 // round asks the peers, and asks again if the addresses that it dials turn out to be old.
 func (a *agent) round(ctx context.Context) barrier.View {
@@ -138,12 +138,12 @@ func (a *agent) round(ctx context.Context) barrier.View {
 			a.barrier.Redial()
 		default:
 		}
-		a.began = a.clock()
+		a.roundBegan = a.clock()
 		round, cancel := a.watcher.RoundContext(ctx)
 		view := a.barrier.Round(round)
 		cut := round.Err() != nil
 		cancel()
-		if !cut || ctx.Err() != nil || cuts == maxCuts {
+		if !cut || ctx.Err() != nil || cuts == maxRoundRestarts {
 			return view
 		}
 	}
@@ -162,7 +162,7 @@ func (a *agent) inspectFirst() error {
 		if err == nil || seed.Locked(err) || state.Kind != seed.Valid || state.Pending {
 			return err
 		}
-		a.warnOf(restartcheck.Failure("the leftovers of an earlier run cannot be removed", err))
+		a.warnOf(restartcheck.FailureWarning("the leftovers of an earlier run cannot be removed", err))
 		return nil
 	}
 	a.setState(state)
@@ -172,7 +172,7 @@ func (a *agent) inspectFirst() error {
 
 // inspectDisk examines the directory if it is not known yet, or has changed.
 func (a *agent) inspectDisk() error {
-	if !a.withheld.Swap(false) && a.state != nil && a.unchanged() {
+	if !a.answerWithheld.Swap(false) && a.state != nil && a.dirUnchanged() {
 		return nil
 	}
 	defer a.span("inspect")()
@@ -200,33 +200,33 @@ func (a *agent) reset() error {
 	a.bootstrap.forgetProof()
 	a.restart.forgetDiscovery()
 	a.join.tracker.Reset()
-	if a.stored || !a.disk.Empty() {
+	if a.planFromDisk || !a.disk.Empty() {
 		a.forgetPlan()
 	}
 	return a.closeBarrier()
 }
 
-// unchanged reports whether the directory is the same as at the last examination. It costs a
+// dirUnchanged reports whether the directory is the same as at the last examination. It costs a
 // few system calls and runs before each answer and each step.
-func (a *agent) unchanged() bool {
-	last := a.examined.Load()
+func (a *agent) dirUnchanged() bool {
+	last := a.sharedState.Load()
 	return last != nil && a.dir.unchanged(last)
 }
 
-// answerHolds reports whether the last answer may be given again. While a snapshot is read, the
+// answerStillValid reports whether the last answer may be given again. While a snapshot is read, the
 // directory itself may appear, which does not change its content.
-func (a *agent) answerHolds() bool {
-	if a.unchanged() {
+func (a *agent) answerStillValid() bool {
+	if a.dirUnchanged() {
 		return true
 	}
-	if last := a.examined.Load(); last != nil && a.restore.staging.Load() {
+	if last := a.sharedState.Load(); last != nil && a.restore.staging.Load() {
 		now, err := a.dir.inspect(last.DataDir, last.WALDir)
 		if err == nil && now.Kind == last.Kind && now.ClusterID == last.ClusterID && now.MemberID == last.MemberID {
-			a.examined.Store(now)
+			a.sharedState.Store(now)
 			return true
 		}
 	}
-	a.withheld.Store(true)
+	a.answerWithheld.Store(true)
 	return false
 }
 
@@ -238,7 +238,7 @@ func (a *agent) setState(state *seed.State) {
 	a.state = state
 	a.disk = a.diskOf(state)
 	a.addMembersOfInterruptedJoin()
-	a.examined.Store(state)
+	a.sharedState.Store(state)
 }
 
 // forgetRelease is setState for a directory that another process has changed. Any seed that this run
@@ -357,19 +357,19 @@ func (c *Config) removeLeftovers() error {
 	return nil
 }
 
-// actTime is how long after its time limit a round may still be acted on. A round takes all of
+// roundGraceTime is how long after its time limit a round may still be acted on. A round takes all of
 // that limit if a peer does not answer.
-const actTime = time.Second
+const roundGraceTime = time.Second
 
 // roundIsOld reports whether the last round began too long ago to act on, as after the process was
 // suspended.
 func (a *agent) roundIsOld() bool {
-	return a.began > 0 && a.clock()-a.began > a.view.Plan.RoundTime()+actTime
+	return a.roundBegan > 0 && a.clock()-a.roundBegan > a.view.Plan.RoundTime()+roundGraceTime
 }
 
 // mayAct reports whether a step may be made now: the directory has not changed since the
 // decision, and the round is not too old. If not, the loop observes again.
-func (a *agent) mayAct() bool { return !a.roundIsOld() && a.unchanged() }
+func (a *agent) mayAct() bool { return !a.roundIsOld() && a.dirUnchanged() }
 
 // unmarkedDir is the data directory, or a separate wal-dir, if its volume lacks the file that
 // --require-mark names; "" if neither does.

@@ -26,14 +26,14 @@ type restartState struct {
 	// roundTime limits a round of the peers. With 0, they are not asked.
 	roundTime time.Duration
 	round     peerRound
-	// missingUntil is when cached DNS answers that omit this node expire. It is zero before the first wait.
-	missingUntil time.Time
+	// cacheExpiry is when cached DNS answers that omit this node expire. It is zero before the first wait.
+	cacheExpiry time.Time
 	// cachePause is the pause before such an answer is fetched again. It is 0 if the answer is final.
 	cachePause time.Duration
 }
 
-// seededHere records that this run has written the data for this node, so discovery need not confirm it.
-func (r *restartState) seededHere() { r.Discovered = decision.DiscoveredSelf }
+// markSeededHere records that this run has written the data for this node, so discovery need not confirm it.
+func (r *restartState) markSeededHere() { r.Discovered = decision.DiscoveredSelf }
 
 // forgetDiscovery makes discovery due again, because its answer was compared with other data.
 func (r *restartState) forgetDiscovery() {
@@ -59,10 +59,10 @@ func (a *agent) hasMember() bool {
 func (a *agent) restartNode() restartcheck.Node {
 	return restartcheck.Node{
 		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Mode: a.RestartCheck, Dry: !a.listens,
-		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.self, Pod: a.Discovery.ReadPod(),
-		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, Joins: a.joins(), SeedingErr: a.seeding.err,
+		FromInitialCluster: a.Discovery.FromInitialCluster(), SelfName: a.list.selfName, Pod: a.Discovery.ReadPod(),
+		IfRunning: a.IfRunning, ReplaceAfter: a.ReplaceAfter, MayJoin: a.mayJoin(), SeedingErr: a.seeding.err,
 		State: a.state, Disk: a.disk, Dir: a.dirSpec(),
-		Evidence: a.restart.Evidence, Found: a.found, Facts: a.facts(), Log: a.Log,
+		Evidence: a.restart.Evidence, Found: a.discovered, Facts: a.facts(), Log: a.Log,
 	}
 }
 
@@ -84,10 +84,10 @@ func (a *agent) pauseRestart(ctx context.Context, d time.Duration, w progress.Wa
 	return nil
 }
 
-// orInterrupted returns err, as the error of an interrupted run if a signal has arrived.
-func (a *agent) orInterrupted(ctx context.Context, err error) error {
+// orSignalError returns err, as the error of an interrupted run if a signal has arrived.
+func (a *agent) orSignalError(ctx context.Context, err error) error {
 	if err != nil && sleep.Canceled(ctx) {
-		return a.interrupted(err)
+		return a.signalError(err)
 	}
 	return err
 }
@@ -138,17 +138,17 @@ func (a *agent) setDataAside() error {
 	return a.reinspectAndReset()
 }
 
-// Checked is the result of Check.
-type Checked struct {
+// CheckResult is the result of Check.
+type CheckResult struct {
 	Warnings []string
 	Answer   peerset.Answer // of discovery
 }
 
 // Check compares a valid directory with discovery, as a restart does, and with the running
 // members, and writes nothing. A seed that is not released is no error.
-func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
+func Check(ctx context.Context, node Node, state *seed.State) (CheckResult, error) {
 	a := newAgent(Config{Node: node, dry: true})
-	a.limit = timeLimit{unlimited: ctx}
+	a.timeLimit = timeLimit{unlimited: ctx}
 	a.restart.roundTime = barrier.RoundTime
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -158,13 +158,13 @@ func Check(ctx context.Context, node Node, state *seed.State) (Checked, error) {
 	for {
 		out := a.decide(a.input(sleep.Expired(ctx)))
 		if out.Step == decision.StepOpenBarrier {
-			return Checked{a.warnings, a.restart.answer}, nil
+			return CheckResult{a.warnings, a.restart.answer}, nil
 		}
 		if out.Rule == decision.RuleRejoinWait { // a start would wait
-			return Checked{a.warnings, a.restart.answer}, a.refusal(ctx, out)
+			return CheckResult{a.warnings, a.restart.answer}, a.refusal(ctx, out)
 		}
 		if done, err := a.perform(ctx, out); done || err != nil {
-			return Checked{a.warnings, a.restart.answer}, err
+			return CheckResult{a.warnings, a.restart.answer}, err
 		}
 	}
 }

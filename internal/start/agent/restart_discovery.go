@@ -24,7 +24,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	a.restart.forgetMismatch()
 	a.warnOfAll(restartcheck.CompareToken(n))
 	if n.FromInitialCluster && !n.State.Pending {
-		finding := a.restart.compareList(a.limit.unlimited, n, a.restartFinder(n))
+		finding := a.restart.compareList(a.timeLimit.unlimited, n, a.restartFinder(n))
 		a.acceptWithoutSource(n, finding)
 		return nil
 	}
@@ -42,11 +42,11 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 	if sleep.Canceled(ctx) {
 		return context.Cause(ctx)
 	}
-	finding := a.compare(n, lookup)
+	finding := a.compareWithData(n, lookup)
 	if finding.Discovered == decision.DiscoveredAsOther {
 		return a.awaitCorrection(ctx, n, source, finding)
 	}
-	a.accept(finding)
+	a.acceptFinding(finding)
 	return nil
 }
 
@@ -54,7 +54,7 @@ func (a *agent) askDiscovery(ctx context.Context) error {
 // ends the conflict or, with another pod's data, a running peer. If the directory changes meanwhile,
 // discovery stays unasked.
 func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source discovery.Provider, finding restartcheck.Finding) error {
-	final := time.Now().Add(max(finding.Conflict.Lasts, peerset.MinRecheck))
+	final := time.Now().Add(max(finding.Conflict.MaxDuration, peerset.MinRecheck))
 	for finding.Discovered == decision.DiscoveredAsOther {
 		a.restart.Mismatch = finding.Mismatch
 		a.warnOfAll(finding.Warnings)
@@ -69,7 +69,7 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 		if err != nil {
 			return err
 		}
-		if a.listens && !a.unchanged() { // the right volume may have been mounted
+		if a.listens && !a.dirUnchanged() { // the right volume may have been mounted
 			return nil
 		}
 
@@ -78,12 +78,12 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 			return context.Cause(ctx)
 		}
 		if lookup.Conclusive() || n.OfOtherPod() {
-			finding = a.compare(n, lookup)
+			finding = a.compareWithData(n, lookup)
 		} else if !a.listens {
 			break
 		}
 	}
-	a.accept(finding)
+	a.acceptFinding(finding)
 	return nil
 }
 
@@ -91,19 +91,19 @@ func (a *agent) awaitCorrection(ctx context.Context, n restartcheck.Node, source
 // lookup has its own time limit. --timeout does not shorten it, because a missing answer allows the start.
 func (a *agent) lookUp(n restartcheck.Node, source discovery.Provider) restartcheck.Lookup {
 	defer a.span("discover")()
-	lookup := restartcheck.LookUp(a.limit.unlimited, n, a.restartFinder(n), source)
+	lookup := restartcheck.LookUp(a.timeLimit.unlimited, n, a.restartFinder(n), source)
 	a.restart.answer = lookup.Answer
-	if len(lookup.Seen) > 0 {
-		a.restart.Seen = lookup.Seen
+	if len(lookup.SeenPeers) > 0 {
+		a.restart.SeenPeers = lookup.SeenPeers
 	}
 	return lookup
 }
 
-// compare compares the data with an answer of the discovery source, and with this pod's name.
-func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
+// compareWithData compares the data with an answer of the discovery source, and with this pod's name.
+func (a *agent) compareWithData(n restartcheck.Node, lookup restartcheck.Lookup) restartcheck.Finding {
 	finding := a.compareAnswer(n, lookup)
 	if n.OfOtherPod() {
-		return a.otherPodCheck(n).WithSource(a.limit.unlimited, lookup, finding)
+		return a.otherPodCheck(n).WithSource(a.timeLimit.unlimited, lookup, finding)
 	}
 	return finding
 }
@@ -111,14 +111,14 @@ func (a *agent) compare(n restartcheck.Node, lookup restartcheck.Lookup) restart
 // acceptWithoutSource accepts a finding for which no source was asked, unless this pod's name contradicts it.
 func (a *agent) acceptWithoutSource(n restartcheck.Node, finding restartcheck.Finding) {
 	if n.OfOtherPod() {
-		finding = a.otherPodCheck(n).WithoutSource(a.limit.unlimited, finding)
+		finding = a.otherPodCheck(n).WithoutSource(a.timeLimit.unlimited, finding)
 	}
-	a.accept(finding)
+	a.acceptFinding(finding)
 }
 
 func (a *agent) otherPodCheck(n restartcheck.Node) restartcheck.OtherPodCheck {
 	ask := func(plan *seed.Plan) barrier.View {
-		view, _ := a.askOrWarn(plan, a.restart.Seen) // A failure counts as no answer.
+		view, _ := a.askOrWarn(plan, a.restart.SeenPeers) // A failure counts as no answer.
 		return view
 	}
 	return restartcheck.OtherPodCheck{Node: n, Finder: a.finder(), Answer: a.restart.answer.Peers, Ask: ask}
@@ -131,20 +131,20 @@ func (a *agent) compareAnswer(n restartcheck.Node, lookup restartcheck.Lookup) r
 		running = a.runningMembers(n, lookup)
 	}
 	var omitted error
-	if !a.restart.missingUntil.IsZero() {
+	if !a.restart.cacheExpiry.IsZero() {
 		omitted = n.Mismatch
 	}
 	finding := restartcheck.Compare(n, lookup, running, omitted)
 	if finding.Discovered != decision.DiscoveredAsOther {
 		return finding
 	}
-	if renamed, ok := restartcheck.Renamed(a.limit.unlimited, n, lookup, a.finder().HostAddrs); ok {
+	if renamed, ok := restartcheck.OnlyHostsRenamed(a.timeLimit.unlimited, n, lookup, a.finder().HostAddrs); ok {
 		return renamed
 	}
 	// Only the URL differs. The advice for that depends on whether this disk is a copy of a running member.
 	if restartcheck.NeedsPeers(n, lookup) && lookup.Plan.Self.Name == n.State.Self.Name {
 		if stored, err := a.askOrWarn(a.plan, lookup.Found.Peers); err == nil {
-			return restartcheck.Compare(n, lookup, append(running, restartcheck.Original(n, stored)...), omitted)
+			return restartcheck.Compare(n, lookup, append(running, restartcheck.OriginalAtStoredURL(n, stored)...), omitted)
 		}
 	}
 	return finding
@@ -159,17 +159,17 @@ func (r *restartState) compareList(ctx context.Context, n restartcheck.Node, fin
 	}
 	finding := restartcheck.CompareList(n, found)
 	if finding.Found != nil {
-		r.Seen = found.Peers
+		r.SeenPeers = found.Peers
 	}
 	return finding
 }
 
-// accept makes a finding the state of the run.
-func (a *agent) accept(f restartcheck.Finding) {
+// acceptFinding makes a finding the state of the run.
+func (a *agent) acceptFinding(f restartcheck.Finding) {
 	a.restart.Discovered = f.Discovered
 	a.restart.Mismatch = f.Mismatch
 	a.restart.WithoutDNS = a.restart.WithoutDNS || f.WithoutDNS
-	a.found = cmp.Or(f.Found, a.found)
+	a.discovered = cmp.Or(f.Found, a.discovered)
 	a.warnOfAll(f.Warnings)
 }
 
@@ -181,7 +181,7 @@ func (a *agent) runningMembers(n restartcheck.Node, lookup restartcheck.Lookup) 
 		if err != nil {
 			return nil
 		}
-		if running := restartcheck.Running(n, view); len(running) > 0 {
+		if running := restartcheck.RunningMembers(n, view); len(running) > 0 {
 			return running
 		}
 	}
@@ -191,34 +191,34 @@ func (a *agent) runningMembers(n restartcheck.Node, lookup restartcheck.Lookup) 
 // askOrWarn is askOnce. In a restart, a failure counts as no answer. --timeout does not shorten the round.
 func (a *agent) askOrWarn(plan *seed.Plan, peers []discovery.Peer) (view barrier.View, err error) {
 	err = panics.Catch(func() error {
-		view, err = a.askOnce(a.limit.unlimited, plan, peers)
+		view, err = a.askOnce(a.timeLimit.unlimited, plan, peers)
 		return err
 	})
-	if a.tolerates(err) {
-		a.warnOf(restartcheck.Failure("cannot ask the peers", err))
+	if a.restartTolerates(err) {
+		a.warnOf(restartcheck.FailureWarning("cannot ask the peers", err))
 		return barrier.View{}, nil
 	}
 	return view, err
 }
 
-// probeOwn asks which process answers at this member's own URL. Discovery does not list this node, so
+// probeOwnURL asks which process answers at this member's own URL. Discovery does not list this node, so
 // its disk may be a copy.
-func (a *agent) probeOwn(ctx context.Context) error {
-	view, err := a.askOrWarn(a.plan, a.found.Peers)
+func (a *agent) probeOwnURL(ctx context.Context) error {
+	view, err := a.askOrWarn(a.plan, a.discovered.Peers)
 	a.view = view
 	if err != nil {
 		return err
 	}
-	a.asked = true
+	a.peersAsked = true
 	a.restart.cachePause = a.restart.nextCachePause(ctx, a.dry)
-	a.warnOf(restartcheck.Disagreement(a.restart.Mismatch))
+	a.warnOf(restartcheck.DisagreementWarning(a.restart.Mismatch))
 	return nil
 }
 
 // awaitDiscovery waits while caches may still have old records, in which another member has this node's
 // name or address.
 func (a *agent) awaitDiscovery(ctx context.Context) error {
-	a.restart.missingUntil = a.restart.cachedUntil()
+	a.restart.cacheExpiry = a.restart.cachedUntil()
 	wait := progress.Wait{For: "stale records to expire", Cause: "this member already answers at its own URL, from another machine"}
 	if a.restart.Mismatch != nil {
 		wait = wait.Because(exit.Describe(a.restart.Mismatch))
@@ -233,7 +233,7 @@ func (a *agent) awaitDiscovery(ctx context.Context) error {
 // cachedUntil is when the first answer without this node expires. Later answers of a cache have a
 // shorter TTL.
 func (r *restartState) cachedUntil() time.Time {
-	return cmp.Or(r.missingUntil, time.Now().Add(discovery.MaxTTL(r.Seen)))
+	return cmp.Or(r.cacheExpiry, time.Now().Add(discovery.MaxTTL(r.SeenPeers)))
 }
 
 // nextCachePause is how long to wait before an answer without this node is fetched again. It is 0 if
@@ -243,7 +243,7 @@ func (r *restartState) nextCachePause(ctx context.Context, dry bool) time.Durati
 	if left <= 0 || dry {
 		return 0
 	}
-	ttl := discovery.MaxTTL(r.Seen)
+	ttl := discovery.MaxTTL(r.SeenPeers)
 	pause := min(peerset.RecheckAfter(ttl), max(left, peerset.MinRecheck))
 	if deadline, limited := ctx.Deadline(); limited { // the next lookup should end before --timeout
 		pause = min(pause, time.Until(deadline)-peerset.QuickTime)

@@ -23,14 +23,14 @@ import (
 
 // reportForecast logs at a restart what a loss of disks would lead to, and warns of the risks.
 func (a *agent) reportForecast() *forecast.Forecast {
-	if a.seeded || a.rule != decision.RuleKeepData || a.recovers() {
+	if a.seeded || a.rule != decision.RuleKeepData || a.isRecovery() {
 		return nil
 	}
 	answer := a.restart.answer
 	if a.Discovery.FromInitialCluster() { // the stored members that a restart adds come last
 		answer.Peers = answer.Peers[:min(len(answer.Peers), len(a.Discovery.List))]
 	}
-	f := a.forecast(a.limit.unlimited, a.state, answer, a.seeding.err, a.port.listenAddr)
+	f := a.forecast(a.timeLimit.unlimited, a.state, answer, a.seeding.err, a.port.listenAddr)
 	if f == nil {
 		return nil
 	}
@@ -71,15 +71,15 @@ func (c *Config) forecast(
 		n.NamedFile = c.Restore.Location == nil || c.Restore.Location.Source.SuggestsFile() // a restart does not touch the location
 		n.AllowEmpty = c.Restore.Location != nil && c.Restore.Location.AllowEmpty
 	}
-	c.rehearse(ctx, &n, answer, seedingErr, listenAddr)
-	if n.Early.Action == "" && c.joins() && len(n.Stored) > 1 {
+	c.rehearseEmptyStart(ctx, &n, answer, seedingErr, listenAddr)
+	if n.Early.Action == "" && c.mayJoin() && len(n.Stored) > 1 {
 		n.Obstacle, n.Cause = c.joinObstacle(state)
 	}
 	return forecast.For(n)
 }
 
-// rehearse runs the start of an empty node up to its plan, and records the result in n.
-func (c *Config) rehearse(ctx context.Context, n *forecast.Node, answer peerset.Answer, seedingErr error, listenAddr netip.Addr) {
+// rehearseEmptyStart runs the start of an empty node up to its plan, and records the result in n.
+func (c *Config) rehearseEmptyStart(ctx context.Context, n *forecast.Node, answer peerset.Answer, seedingErr error, listenAddr netip.Addr) {
 	end := func(action forecast.Action, err error) {
 		n.Early = forecast.Outcome{Action: action}
 		if action != forecast.Unknown {
@@ -156,8 +156,8 @@ func (c *Config) joinObstacle(state *seed.State) (forecast.Obstacle, string) {
 		return forecast.Unreachable, "no other voter advertises a client URL that this node can reach"
 	}
 	var denial etcdclient.Denial
-	if c.Denial != nil {
-		denial = c.Denial()
+	if c.PredictDenial != nil {
+		denial = c.PredictDenial()
 	}
 	switch {
 	case denial.Cause != "" && !denial.OnlyChanges:

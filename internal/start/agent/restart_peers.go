@@ -19,20 +19,20 @@ const rejoinPause = 2 * time.Second
 
 // peerRound is the result of the last round of the peers.
 type peerRound struct {
-	of     *seed.State // the state of the directory that the other fields are about
-	stale  bool        // the peers must be asked again
-	result verdict.Result
+	dirState *seed.State // the state of the directory that the other fields are about
+	stale    bool        // the peers must be asked again
+	result   verdict.Result
 
-	proof        verdict.Result // of the last round that proved the removal, without its quorum
-	removedSince time.Duration  // when the removal was first proven, since boot
-	rejoin       decision.Rejoin
-	obstacle     string // why the node does not join again now, although --if-running allows it
+	provenRemoval  verdict.Result // of the last round that proved the removal, without its quorum
+	removedSince   time.Duration  // when the removal was first proven, since boot
+	rejoin         decision.Rejoin
+	rejoinObstacle string // why the node does not join again now, although --if-running allows it
 }
 
 // record stores the result of a round. A removal is final, so no later round lets etcd start after one
 // has proven it. Only the current round counts for the quorum that moving the data aside needs.
 func (r *peerRound) record(result verdict.Result, now time.Duration) {
-	proven := r.proof.Verdict == verdict.Removed
+	proven := r.provenRemoval.Verdict == verdict.Removed
 	if !proven {
 		r.removedSince = now
 	}
@@ -40,10 +40,10 @@ func (r *peerRound) record(result verdict.Result, now time.Duration) {
 	switch {
 	case result.Verdict == verdict.Removed && (proven || result.Proof == verdict.Proven):
 		result.Proof = verdict.Proven
-		r.proof = result
-		r.proof.WitnessesAreQuorum = false
+		r.provenRemoval = result
+		r.provenRemoval.WitnessesAreQuorum = false
 	case proven && !refuses:
-		result = r.proof
+		result = r.provenRemoval
 	}
 	r.result = result
 	r.stale = false
@@ -55,7 +55,7 @@ func (r *restartState) peersVerdict(state *seed.State) decision.Restart {
 	switch {
 	case r.roundTime == 0:
 		return decision.Restart{}
-	case round.of != state, round.stale:
+	case round.dirState != state, round.stale:
 		return decision.Restart{MustAskPeers: true}
 	}
 	return decision.Restart{Verdict: round.result.Verdict, Rejoin: round.rejoin}
@@ -65,8 +65,8 @@ func (r *restartState) peersVerdict(state *seed.State) decision.Restart {
 // because that would turn a slow discovery into an unchecked start.
 func (a *agent) askPeers(ctx context.Context) error {
 	last := &a.restart.round
-	if last.of != a.state {
-		*last = peerRound{of: a.state}
+	if last.dirState != a.state {
+		*last = peerRound{dirState: a.state}
 	}
 	if a.disk == decision.DiskRemoved {
 		a.findRemoved()
@@ -74,7 +74,7 @@ func (a *agent) askPeers(ctx context.Context) error {
 	n := a.restartNode()
 	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
 	start := time.Now()
-	round, err := restartcheck.AskPeers(a.limit.unlimited, n, a.finder(), prober, a.restart.roundTime)
+	round, err := restartcheck.AskPeers(a.timeLimit.unlimited, n, a.finder(), prober, a.restart.roundTime)
 	if err != nil {
 		return err
 	}
@@ -84,13 +84,13 @@ func (a *agent) askPeers(ctx context.Context) error {
 	}
 
 	last.record(round.Result, a.clock())
-	last.rejoin, last.obstacle = restartcheck.MayRejoin(n, last.result, last.graceLeft(a.ReplaceAfter, a.clock()))
+	last.rejoin, last.rejoinObstacle = restartcheck.MayRejoin(n, last.result, last.graceLeft(a.ReplaceAfter, a.clock()))
 	if round.Verdict == verdict.Duplicate {
 		a.restart.cachePause = a.restart.nextCachePause(ctx, a.dry)
 	}
 	a.warnOfAll(round.Warnings)
-	if last.obstacle != "" && last.rejoin == decision.RejoinNever && n.Joins {
-		a.warnOf(exit.Message{Msg: "this node cannot join again by itself", Details: []string{exit.Detail("reason", last.obstacle)}})
+	if last.rejoinObstacle != "" && last.rejoin == decision.RejoinNever && n.MayJoin {
+		a.warnOf(exit.Message{Msg: "this node cannot join again by itself", Details: []string{exit.Detail("reason", last.rejoinObstacle)}})
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (a *agent) findRemoved() {
 	lookup := a.lookUp(n, source)
 	a.restart.Discovered = restartcheck.CompareRemoved(n, lookup)
 	if a.restart.Discovered == decision.DiscoveredSelf {
-		a.found = &lookup.Found
+		a.discovered = &lookup.Found
 	}
 }
 

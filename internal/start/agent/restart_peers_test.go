@@ -338,7 +338,7 @@ func TestRestartOfARemovedMember(t *testing.T) {
 		a.state = &seed.State{}
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
-		if err := a.tooLate(ctx, decision.StepSetAside); exit.ReasonOf(err) != exit.ReasonRejoinPending {
+		if err := a.timeoutError(ctx, decision.StepSetAside); exit.ReasonOf(err) != exit.ReasonRejoinPending {
 			t.Errorf("the reason is %s: %v", exit.ReasonOf(err), err)
 		}
 	})

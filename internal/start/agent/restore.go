@@ -32,28 +32,28 @@ type restoreState struct {
 // stage makes one attempt to choose and read the snapshot, and does what its result calls for.
 func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 	if left := time.Until(a.restoreList.retryAt); left > 0 {
-		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.restoreList.obstacle))
+		return a.pauseRestore(ctx, min(left, maxPause), diagnosis.AwaitSnapshot(a.restoreList.attemptErr))
 	}
-	if a.choosesCluster() && !a.listenedFirst(ctx) {
+	if a.choosesCluster() && !a.listenBeforeSnapshot(ctx) {
 		return nil
 	}
 	defer a.restore.staging.Store(false) // only after the directory was inspected again
 	began := time.Now()
-	got, err := a.attempt(ctx)
-	a.limit.credit += got.Compared + got.Read
+	got, err := a.attemptRestore(ctx)
+	a.timeLimit.credit += got.Compared + got.Read
 	if got.Chose {
-		a.waits.progressed()
+		a.waits.resetPause()
 	}
-	if failure := cmp.Or(err, got.Obstacle); failure != nil && a.outwaits(failure) {
-		if a.restoreList.obstacle == nil || !sleep.Expired(ctx) { // the end of the time is no cause
+	if failure := cmp.Or(err, got.Obstacle); failure != nil && a.waitsDespiteFailure(failure) {
+		if a.restoreList.attemptErr == nil || !sleep.Expired(ctx) { // the end of the time is no cause
 			a.restoreList.postpone(failure, time.Since(began))
 		}
 		return a.reinspectAfterFailedRead()
 	}
-	a.restoreList.forgetObstacle()
+	a.restoreList.forgetAttemptErr()
 	switch {
 	case got.Staged != nil:
-		if err := a.propose(got.Staged, got.Read); err != nil {
+		if err := a.proposeSnapshot(got.Staged, got.Read); err != nil {
 			return err
 		}
 		return a.chooseMembers(restore.Recorded{Members: got.Staged.Members, Removed: got.Staged.Removed, Version: got.Staged.Version})
@@ -67,16 +67,16 @@ func (a *agent) stage(ctx context.Context, out decision.Outcome) error {
 		a.waits.pause = min(max(2*a.waits.pause, maxPause/8), maxPause)
 		return a.pauseRestore(ctx, a.waits.pause, got.Wait)
 	case got.Stopped != nil:
-		return a.interrupted(got.Stopped)
+		return a.signalError(got.Stopped)
 	case got.DirChanged:
 		return a.reinspectAndReset()
 	}
 	return err
 }
 
-// attempt calls restore.State.Attempt. If an etcd appears meanwhile, a failure does not count, and the
+// attemptRestore calls restore.State.Attempt. If an etcd appears meanwhile, a failure does not count, and the
 // loop decides again.
-func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
+func (a *agent) attemptRestore(ctx context.Context) (restore.Result, error) {
 	limited := ctx
 	stallTime := min(a.Timeout, 2*dbcopy.StallTime) // a broken download is resumed after StallTime
 	if a.readDelaysJoin() {
@@ -88,14 +88,14 @@ func (a *agent) attempt(ctx context.Context) (restore.Result, error) {
 	watched, stop := a.untilClusterAppears(limited)
 	got, err := a.restore.Attempt(watched, restore.Node{
 		Peers: a.peers(), Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, Dir: a.dirSpec(), Log: a.Log, Stage: a.stageSnapshot, Replan: a.replan,
-		MembersUnknown: a.snapshotFirst(), NeverEmpty: a.restoreList.readsFirst() && a.expectsCluster(a.state),
+		MembersUnknown: a.membersAwaitSnapshot(), NeverEmpty: a.restoreList.needsSnapshotFirst() && a.expectsCluster(a.state),
 		WhileProgressing: func(ctx context.Context) (reading context.Context, moved, end func()) {
-			return a.limit.whileProgressing(ctx, stallTime)
+			return a.timeLimit.whileProgressing(ctx, stallTime)
 		},
 	})
 	appeared := stop()
 	if appeared {
-		a.own.askCallers(ctx, a.barrier, a.plan) // the barrier may be closed before the next round
+		a.ownCluster.askCallers(ctx, a.barrier, a.plan) // the barrier may be closed before the next round
 	}
 	if appeared && got.Staged == nil && !a.restore.StartsEmpty() {
 		return restore.Result{Chose: got.Chose, Compared: got.Compared}, a.reinspectAfterFailedRead()
@@ -118,11 +118,11 @@ func (a *agent) reinspectAfterFailedRead() error {
 	})
 }
 
-// outwaits reports whether the node waits in spite of a failed attempt. A node that expects a running
+// waitsDespiteFailure reports whether the node waits in spite of a failed attempt. A node that expects a running
 // cluster does, because that cluster may return and needs no snapshot. So does a node with a peer that
 // may still have data.
-func (a *agent) outwaits(failure error) bool {
-	if !a.restoreList.readsFirst() || seed.Locked(failure) {
+func (a *agent) waitsDespiteFailure(failure error) bool {
+	if !a.restoreList.needsSnapshotFirst() || seed.Locked(failure) {
 		return false
 	}
 	return a.expectsCluster(a.state) || (a.restoreList.configured.DescribesNewCluster() && !a.restore.AllEmpty(&a.view))
@@ -133,7 +133,7 @@ func (a *agent) pauseRestore(ctx context.Context, d time.Duration, w progress.Wa
 	a.reportWait(ctx, d, w)
 	a.awaitChange(ctx, d)
 	if sleep.Canceled(ctx) {
-		return a.interrupted(context.Cause(ctx))
+		return a.signalError(context.Cause(ctx))
 	}
 	return nil
 }
@@ -145,8 +145,8 @@ func (a *agent) stageSnapshot(ctx context.Context, s seed.Snapshot) (*seed.Stage
 	return seed.Stage(ctx, a.dirSpec(), s, a.Log)
 }
 
-// propose offers the peers a snapshot that was read in the given time.
-func (a *agent) propose(staged *seed.Staged, took time.Duration) (err error) {
+// proposeSnapshot offers the peers a snapshot that was read in the given time.
+func (a *agent) proposeSnapshot(staged *seed.Staged, took time.Duration) (err error) {
 	if err = a.reinspect(); err != nil { // the directory itself may be new
 		return err
 	}
@@ -160,13 +160,13 @@ func (a *agent) propose(staged *seed.Staged, took time.Duration) (err error) {
 		zap.String("snapshot", staged.Source), zap.String("sha256", staged.SHA256), zap.String("file_sha256", staged.File),
 		zap.Int64("bytes", staged.Size), zap.Int64("revision", staged.Revision), zap.String("version", staged.Version),
 		zap.Duration("took", took.Round(time.Millisecond)))
-	a.waits.progressed()
+	a.waits.resetPause()
 	return nil
 }
 
 // replan makes the plan again after its content has changed. The peers must then be asked again.
 func (a *agent) replan() error {
-	plan, err := a.planFor(*a.found)
+	plan, err := a.planFor(*a.discovered)
 	if err != nil {
 		return err
 	}

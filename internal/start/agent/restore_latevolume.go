@@ -23,9 +23,9 @@ const (
 
 // bootWait is the state of the wait for a late volume.
 type bootWait struct {
-	holds bool // this node may not prepare or commit its restore yet
-	// credited is the time up to which --timeout has been extended. It is zero outside of the wait.
-	credited time.Time
+	blocksRestore bool // this node may not prepare or commit its restore yet
+	// creditedUntil is the time up to which --timeout has been extended. It is zero outside of the wait.
+	creditedUntil time.Time
 }
 
 // bootWaitTime is how long after the machine's boot a volume is still expected.
@@ -39,26 +39,26 @@ func (c *Config) bootWaitTime() time.Duration {
 // updateBootWait decides whether this node must still wait, and reports a change to the peers.
 func (a *agent) updateBootWait() {
 	holds := a.disk.Empty() && a.clock() < a.bootWaitTime() && a.restore.MayUseLocation(&a.view)
-	if holds == a.restore.boot.holds {
+	if holds == a.restore.boot.blocksRestore {
 		return
 	}
-	a.restore.boot.holds = holds
+	a.restore.boot.blocksRestore = holds
 	a.restore.AwaitVolume(holds, a.barrier)
 }
 
 // timeoutChange returns by how much a decision moves the deadline. The wait is credited in advance, so
 // that no round is cut off, and the unused credit is taken back when it ends.
 func (w *bootWait) timeoutChange(out decision.Outcome, now time.Time) time.Duration {
-	from := w.credited
+	from := w.creditedUntil
 	if from.IsZero() {
 		from = now
 	}
 	if !awaitsVolume(out) {
-		w.credited = time.Time{}
+		w.creditedUntil = time.Time{}
 		return now.Sub(from)
 	}
-	w.credited = now.Add(bootCredit)
-	return w.credited.Sub(from)
+	w.creditedUntil = now.Add(bootCredit)
+	return w.creditedUntil.Sub(from)
 }
 
 func awaitsVolume(out decision.Outcome) bool {
@@ -67,16 +67,16 @@ func awaitsVolume(out decision.Outcome) bool {
 
 // awaitVolume reports the wait, and pauses once.
 func (a *agent) awaitVolume(out decision.Outcome) error {
-	ctx := a.limit.unlimited
+	ctx := a.timeLimit.unlimited
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
-	a.join.forgetLoss(out)
+	a.join.restartGracePeriod(out)
 	next := time.Now().Add(bootPause)
 	if out.Rule == decision.RuleJustBootedAlone && a.unlistedEtcdConnected(ctx) { // a single member has no barrier that listens
 		return nil
 	}
 	a.awaitChange(ctx, time.Until(next))
 	if sleep.Canceled(ctx) {
-		return a.interrupted(context.Cause(ctx))
+		return a.signalError(context.Cause(ctx))
 	}
 	return nil
 }

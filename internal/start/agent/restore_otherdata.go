@@ -45,7 +45,7 @@ func hasPackageDefault(dir string) bool {
 // dataBesideRestore returns the data that keeps this node from beginning its restore. With
 // --restore-allow-empty, that is known only once a snapshot was found.
 func (a *agent) dataBesideRestore() []string {
-	if a.Restore == nil || a.recovers() || !a.disk.Empty() || a.plan == nil || a.restore.MayStartEmpty() {
+	if a.Restore == nil || a.isRecovery() || !a.disk.Empty() || a.plan == nil || a.restore.MayStartEmpty() {
 		return nil
 	}
 	return otherData(a.state, len(a.plan.Members))

@@ -154,7 +154,7 @@ func TestSlowSnapshot(t *testing.T) {
 			}}
 			a := newAgent(newLab(t, 1).node(t, "m1").config(t, limit(time.Second), with(slow)))
 			defer func() { must(t, a.close(nil)) }()
-			a.limit.unlimited = t.Context()
+			a.timeLimit.unlimited = t.Context()
 			must(t, a.inspectDisk())
 			must(t, a.find(t.Context()))
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
@@ -168,7 +168,7 @@ func TestSlowSnapshot(t *testing.T) {
 				return
 			}
 			must(t, err)
-			ctx, cancel = a.limit.extended(ctx, cancel, a.Timeout)
+			ctx, cancel = a.timeLimit.extended(ctx, cancel, a.Timeout)
 			defer cancel()
 			if ctx.Err() != nil {
 				t.Error(context.Cause(ctx))

@@ -67,10 +67,10 @@ type Span struct {
 
 // result ends a run that was not refused. It writes the handoff, except in a dry run.
 func (a *agent) result() (*Result, error) {
-	if !a.port.opened.IsZero() {
-		a.endSpan("rendezvous", a.port.opened)
+	if !a.port.firstOpenedAt.IsZero() {
+		a.endSpan("rendezvous", a.port.firstOpenedAt)
 	}
-	r := a.outcome()
+	r := a.describeOutcome()
 	if a.dryRun.action == WouldWait {
 		r.Message = "would wait: " + a.dryRun.wait
 	}
@@ -78,7 +78,7 @@ func (a *agent) result() (*Result, error) {
 	initialCluster := ""
 	if a.rule == decision.RuleAddedByHand {
 		self = &a.plan.Self
-		initialCluster = addedResult(r, &a.view, &a.plan.Self)
+		initialCluster = addedByHandResult(r, &a.view, &a.plan.Self)
 		r.Action = cmp.Or(a.dryRun.action, LeftEmpty)
 		r.Plan = nil
 	}
@@ -103,7 +103,7 @@ func (a *agent) result() (*Result, error) {
 			}
 		}
 		if a.rule == decision.RuleAddedByHand && a.state.Unused != "" {
-			if err := seed.MoveUnusedAside(a.spec(*a.found), a.Log); err != nil {
+			if err := seed.MoveUnusedAside(a.spec(*a.discovered), a.Log); err != nil {
 				return r, err
 			}
 		}
@@ -130,8 +130,8 @@ func (a *agent) result() (*Result, error) {
 	return r, nil
 }
 
-// outcome describes what became of the directory. In a dry run, it describes the plan.
-func (a *agent) outcome() *Result {
+// describeOutcome describes what became of the directory. In a dry run, it describes the plan.
+func (a *agent) describeOutcome() *Result {
 	s := a.state
 	r := &Result{Action: Kept, DataDir: a.Etcd.DataDir, WALDir: a.Etcd.WALDir, DiskID: s.DiskID}
 	switch {
@@ -197,6 +197,6 @@ func (a *agent) writeHandoff(r *Result) error {
 
 func (a *agent) handoff() *handoff.Builder {
 	return &handoff.Builder{
-		Options: a.Handoff, Etcd: a.Etcd, Discovery: a.finder().Options, Found: a.found, ListenAddr: a.port.listenAddr, Warn: a.warnOf,
+		Options: a.Handoff, Etcd: a.Etcd, Discovery: a.finder().Options, Found: a.discovered, ListenAddr: a.port.listenAddr, Warn: a.warnOf,
 	}
 }

@@ -377,7 +377,7 @@ func (w *live) hashHost(out []byte, i int8) []byte {
 	}
 	a := h.run
 	c := &a.join.tracker
-	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.restart.Discovered), simtest.Bit(a.stored),
+	out = append(out, 'a', simtest.Bit(a.state == w.disks[h.at].state), byte(a.disk), byte(a.restart.Discovered), simtest.Bit(a.planFromDisk),
 		simtest.Bit(a.released), byte(c.Lost), w.age(c.LostSince), byte(c.DeadLearner.ID), w.age(c.DeadSince),
 		w.age(c.Listening), w.age(c.Gone), simtest.Bit(c.Invited), byte(c.Replaced), simtest.Bit(c.Refused != nil),
 		byte(etcdclient.ReasonOf(c.Refused)))

@@ -310,7 +310,7 @@ func (w *live) wake(i int8) *agent {
 		inspect:   func(string, string) (*seed.State, error) { return disk().state, nil },
 		check:     func(s *seed.State, _ seed.CheckOptions) (*seed.State, error) { return s, nil },
 		apply:     func(p *seed.Plan, _ context.Context, _ *zap.Logger) error { return w.seeded(i, p) },
-		note: func(_ seed.Spec, r seed.Removal, _ *zap.Logger) error {
+		noteRemoval: func(_ seed.Spec, r seed.Removal, _ *zap.Logger) error {
 			s := *disk().state
 			s.Removal = &r
 			disk().state = &s
@@ -404,8 +404,8 @@ func (w *live) round(i int8) (err error) {
 			h.met = false // it decides again
 		}
 		if h.met && (a.disk.Empty() || a.disk == decision.DiskReleased || a.restart.Discovered != decision.DiscoveredUnasked) {
-			a.began = w.clock()
-			a.view, a.asked = w.see(i, a), true
+			a.roundBegan = w.clock()
+			a.view, a.peersAsked = w.see(i, a), true
 		}
 		in := a.input(false)
 		in.NoVolumeMarker = w.marks && !w.rules.mountsLate && h.base != h.real && h.at == h.base
@@ -414,17 +414,17 @@ func (w *live) round(i int8) (err error) {
 		w.before(i)
 		switch out.Step {
 		case decision.StepFind:
-			a.found, a.plan, a.stored = &w.found[h.member], w.plans[h.member], false
+			a.discovered, a.plan, a.planFromDisk = &w.found[h.member], w.plans[h.member], false
 			if !a.disk.Empty() {
-				a.plan, a.stored, a.restart.Discovered = a.planOf(a.state), true, decision.DiscoveredSelf
+				a.plan, a.planFromDisk, a.restart.Discovered = a.planOf(a.state), true, decision.DiscoveredSelf
 			}
 			continue
 		case decision.StepOpenBarrier:
 			h.met = true
-			a.view, a.asked, a.began = w.see(i, a), true, w.clock()
+			a.view, a.peersAsked, a.roundBegan = w.see(i, a), true, w.clock()
 			continue
 		case decision.StepWait:
-			a.join.forgetLoss(out)
+			a.join.restartGracePeriod(out)
 			a.join.tracker.MarkStale()
 			h.run = a
 			return nil

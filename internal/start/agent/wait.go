@@ -36,15 +36,15 @@ type waitState struct {
 	reported *lastWait
 	lastRule decision.Rule           // the rule of the last step that was begun
 	pause    time.Duration           // the length of the last pause between rounds
-	since    map[string]progress.Row // by name: the last state of each peer, and when it entered it
-	// lastSeen has, by member ID, why the run waited for a peer when that last answered.
-	lastSeen  map[string]diagnosis.Finding
-	graceRuns bool      // the last wait was for --replace-after, and nothing was changed since
-	locked    time.Time // when this run first found the directory locked by another etcdinit
+	peerRows map[string]progress.Row // by name: the last state of each peer, and when it entered it
+	// lastFindings has, by member ID, why the run waited for a peer when that last answered.
+	lastFindings  map[string]diagnosis.Finding
+	inGracePeriod bool      // the last wait was for --replace-after, and nothing was changed since
+	lockedSince   time.Time // when this run first found the directory locked by another etcdinit
 }
 
-// progressed makes the next pause the shortest one.
-func (w *waitState) progressed() { w.pause = 0 }
+// resetPause makes the next pause the shortest one.
+func (w *waitState) resetPause() { w.pause = 0 }
 
 // noteStep records that a step is about to begin. joins is set if this node may join a running cluster.
 func (w *waitState) noteStep(out decision.Outcome, joins bool) {
@@ -53,24 +53,24 @@ func (w *waitState) noteStep(out decision.Outcome, joins bool) {
 		w.reported.forget()
 	}
 	if out.Step == decision.StepWait || out.Step == decision.StepSetAside || out.Step.AdvancesSeed() {
-		w.graceRuns = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && joins)
+		w.inGracePeriod = out.Rule == decision.RuleGracePeriod || (out.Rule == decision.RuleRejoinWait && joins)
 	}
 }
 
 // forgetPeers forgets why the run has waited for each peer, because a write ends those waits.
-func (w *waitState) forgetPeers() { w.lastSeen = nil }
+func (w *waitState) forgetPeers() { w.lastFindings = nil }
 
-// unlocked records that a step has not met another etcdinit's lock.
-func (w *waitState) unlocked() { w.locked = time.Time{} }
+// forgetLock records that a step has not met another etcdinit's lock.
+func (w *waitState) forgetLock() { w.lockedSince = time.Time{} }
 
 // stampRows sets since when each peer has been in its state.
 func (w *waitState) stampRows(rows []progress.Row) {
 	for i := range rows {
 		row := &rows[i]
-		if was, ok := w.since[row.Name]; !ok || was.State != row.State {
-			w.since[row.Name] = progress.Row{State: row.State, Since: time.Now()}
+		if was, ok := w.peerRows[row.Name]; !ok || was.State != row.State {
+			w.peerRows[row.Name] = progress.Row{State: row.State, Since: time.Now()}
 		}
-		row.Since = w.since[row.Name].Since
+		row.Since = w.peerRows[row.Name].Since
 	}
 }
 
@@ -80,8 +80,8 @@ type lastWait struct {
 	wait progress.Wait
 }
 
-// before returns a function that records each wait and then passes it to onWait, which may be nil.
-func (l *lastWait) before(onWait func(progress.Wait)) func(progress.Wait) {
+// recordThen returns a function that records each wait and then passes it to onWait, which may be nil.
+func (l *lastWait) recordThen(onWait func(progress.Wait)) func(progress.Wait) {
 	return func(w progress.Wait) {
 		l.Lock()
 		defer l.Unlock()
@@ -111,14 +111,14 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 	if !seed.Locked(err) {
 		return err
 	}
-	if a.waits.locked.IsZero() {
-		a.waits.locked = time.Now()
+	if a.waits.lockedSince.IsZero() {
+		a.waits.lockedSince = time.Now()
 	}
 	limit := lockTime
 	if !a.outputsWritable {
 		limit = firstLockTime
 	}
-	if time.Since(a.waits.locked) > limit {
+	if time.Since(a.waits.lockedSince) > limit {
 		return err
 	}
 	cause := a.sleep(ctx, minPause, progress.Wait{For: "the data directory", Cause: err.Error()})
@@ -128,14 +128,14 @@ func (a *agent) waitForLock(ctx context.Context, err error) error {
 	case sleep.Expired(ctx):
 		return err
 	}
-	return a.interrupted(cause)
+	return a.signalError(cause)
 }
 
 // await pauses once, in the way that suits the rule.
 func (a *agent) await(ctx context.Context, out decision.Outcome) error {
 	switch {
 	case out.Rule == decision.RuleRejoinWait:
-		return a.orInterrupted(ctx, a.awaitRejoin(ctx))
+		return a.orSignalError(ctx, a.awaitRejoin(ctx))
 	case awaitsVolume(out):
 		return a.awaitVolume(out)
 	}
@@ -161,14 +161,14 @@ func (a *agent) wait(ctx context.Context, out decision.Outcome) error {
 	if a.disk == decision.DiskPending {
 		a.bootstrap.updateProof(&a.view, a.clock())
 	}
-	a.waits.lastSeen = a.facts().Awaited(out)
+	a.waits.lastFindings = a.facts().Awaited(out)
 	w := a.facts().Wait(out)
 	a.waits.stampRows(w.Rows)
 	a.reportWait(ctx, d, w)
-	a.join.forgetLoss(out)
+	a.join.restartGracePeriod(out)
 	a.awaitChange(ctx, d)
 	if sleep.Canceled(ctx) {
-		return a.stopped(ctx)
+		return a.stoppedWaitError(ctx)
 	}
 	if !sleep.Expired(ctx) { // at the end, the last reported cause is the reason
 		a.join.tracker.MarkStale()
@@ -187,9 +187,9 @@ func (a *agent) awaitChange(ctx context.Context, d time.Duration) {
 	}
 	select {
 	case <-wakeups:
-		a.waits.progressed()
+		a.waits.resetPause()
 	case <-moved:
-		a.waits.progressed()
+		a.waits.resetPause()
 		if a.barrier != nil {
 			a.barrier.Redial()
 		}

@@ -360,10 +360,10 @@ func TestPauseEnds(t *testing.T) {
 func TestOldRound(t *testing.T) {
 	t.Parallel()
 	for members, limit := range map[int]time.Duration{3: 3 * time.Second, 17: 5 * time.Second, 64: 9 * time.Second} {
-		a := &agent{lastRound: lastRound{began: time.Hour}}
+		a := &agent{lastRound: lastRound{roundBegan: time.Hour}}
 		a.view.Plan.Members = make([]barrier.Member, members)
 		for age, want := range map[time.Duration]bool{limit: false, limit + 1: true} {
-			a.clock = func() time.Duration { return a.began + age }
+			a.clock = func() time.Duration { return a.roundBegan + age }
 			if got := a.roundIsOld(); got != want {
 				t.Errorf("%d members, after %v: old is %v", members, age, got)
 			}

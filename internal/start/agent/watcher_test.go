@@ -37,7 +37,7 @@ func TestWatcherBesideAGrowingList(t *testing.T) {
 				}
 				return new(net.Dialer).DialContext(ctx, network, addr)
 			}
-			c.dir = thisDisk()
+			c.dir = hostDisk()
 			c.dir.apply = func(plan *seed.Plan, ctx context.Context, log *zap.Logger) error {
 				time.Sleep(recheckInterval + peerset.MinRecheck)
 				return plan.Apply(ctx, log)

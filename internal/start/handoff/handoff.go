@@ -26,13 +26,13 @@ type Options struct {
 	// Owner is etcd's user, or nil. It gets ConfigOut, which may be readable by its owner only. It does
 	// not get EnvFile, whose variables also reach commands that systemd runs as root.
 	Owner *seed.Owner
-	// Check refuses settings with which etcd cannot be started. It is set if this run goes on to
+	// CheckLaunch refuses settings with which etcd cannot be started. It is set if this run goes on to
 	// start etcd itself.
-	Check func(etcdconf.Handoff) error
+	CheckLaunch func(etcdconf.Handoff) error
 }
 
 // Exec reports whether this run goes on to start etcd.
-func (o *Options) Exec() bool { return o.Check != nil }
+func (o *Options) Exec() bool { return o.CheckLaunch != nil }
 
 // Builder makes and writes the settings for one node.
 type Builder struct {
@@ -48,14 +48,15 @@ type Builder struct {
 // For returns the settings with which etcd starts as the given member.
 func (b *Builder) For(self *seed.Member) etcdconf.Handoff {
 	host := hosturl.FirstHost(self.PeerURLs)
-	h := etcdconf.Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs, AdvertiseClientURLs: b.advertised(host, self.ClientURLs)}
+	h := etcdconf.Handoff{Name: self.Name, AdvertisePeerURLs: self.PeerURLs}
+	h.AdvertiseClientURLs = b.advertisedClientURLs(host, self.ClientURLs)
 	if b.Discovery.FromInitialCluster() { // etcd runs as it would without etcdinit
 		h.Name = cmp.Or(b.Etcd.Name, h.Name)
 		if len(b.Etcd.AdvertisePeerURLs) > 0 {
 			// A learner without data takes the voters' URLs from their requests, and must be able to resolve them.
 			h.AdvertisePeerURLs = hosturl.QualifyBare(b.Etcd.AdvertisePeerURLs, self.PeerURLs)
 		}
-		if len(b.Etcd.AdvertiseClients) == 0 && b.unreachable(h.AdvertiseClientURLs) && len(b.Etcd.DefaultClientURLs()) > 0 {
+		if len(b.Etcd.AdvertiseClients) == 0 && b.clientURLsUnreachable(h.AdvertiseClientURLs) && len(b.Etcd.DefaultClientURLs()) > 0 {
 			h.AdvertiseClientURLs = b.Etcd.DefaultClientURLs()
 		}
 	}
@@ -79,7 +80,7 @@ func (b *Builder) Verify(self *seed.Member) error {
 	if !b.Exec() {
 		return nil
 	}
-	return b.Check(h)
+	return b.CheckLaunch(h)
 }
 
 // Write writes the settings to the files that the options name.
@@ -120,10 +121,10 @@ func (b *Builder) Write(h etcdconf.Handoff) error {
 	return nil
 }
 
-// advertised are the client URLs for etcd's start. They are not part of the member's identity.
+// advertisedClientURLs are the client URLs for etcd's start. They are not part of the member's identity.
 // The configuration comes first, then discovery's current answer. The stored URLs come last, and
 // only if they fit what etcd listens on now.
-func (b *Builder) advertised(host string, stored []string) []string {
+func (b *Builder) advertisedClientURLs(host string, stored []string) []string {
 	if len(b.Etcd.AdvertiseClients) > 0 {
 		return b.Etcd.AdvertiseClients
 	}
@@ -134,20 +135,20 @@ func (b *Builder) advertised(host string, stored []string) []string {
 		return b.Found.Peer().ClientURLs
 	}
 	now := b.Etcd.ClientURLsOn(host)
-	if len(stored) > 0 && (len(now) == 0 || b.fits(stored, host)) {
+	if len(stored) > 0 && (len(now) == 0 || b.fitsClientListeners(stored, host)) {
 		return stored
 	}
 	return now
 }
 
-// unreachable reports whether client URLs name another host than loopback, although etcd listens only there.
-func (b *Builder) unreachable(urls []string) bool {
+// clientURLsUnreachable reports whether client URLs name another host than loopback, although etcd listens only there.
+func (b *Builder) clientURLsUnreachable(urls []string) bool {
 	return b.Etcd.ServesOnlyLoopback() && !hosturl.Loopback(hosturl.FirstHost(urls))
 }
 
-// fits reports whether the stored client URLs match what etcd listens on now: the scheme, and,
+// fitsClientListeners reports whether the stored client URLs match what etcd listens on now: the scheme, and,
 // if they have the member's own host, the port. On another host, the port may be mapped.
-func (b *Builder) fits(stored []string, host string) bool {
+func (b *Builder) fitsClientListeners(stored []string, host string) bool {
 	for _, u := range stored {
 		if !slices.ContainsFunc(b.Etcd.PublicListeners(), func(l etcdconf.Listener) bool {
 			return strings.HasPrefix(u, l.Scheme+"://") && (hosturl.Host(u) != host || strings.HasSuffix(u, ":"+strconv.Itoa(int(l.Port))))

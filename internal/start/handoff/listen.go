@@ -18,12 +18,12 @@ import (
 
 // AddrSearch finds the address for --listen-self. docs/design/restart.md has what it guarantees.
 type AddrSearch struct {
-	Finder   *peerset.Finder
-	PeerURLs []string         // the member's own
-	Members  []seed.Member    // the stored or planned members, including this one
-	Found    *peerset.Set     // the last complete answer of discovery, or nil
-	Seen     []discovery.Peer // the peers of the last answer, even an incomplete one
-	Last     netip.Addr       // the result of this run's last search, if it had one
+	Finder    *peerset.Finder
+	PeerURLs  []string         // the member's own
+	Members   []seed.Member    // the stored or planned members, including this one
+	Found     *peerset.Set     // the last complete answer of discovery, or nil
+	SeenPeers []discovery.Peer // the peers of the last answer, even an incomplete one
+	LastAddr  netip.Addr       // the result of this run's last search, if it had one
 }
 
 // Find returns the member's address. The error means that it is unknown, or that this host lacks it now.
@@ -36,7 +36,7 @@ func (s AddrSearch) Find(ctx context.Context) (netip.Addr, error) {
 			return addr, nil
 		}
 	}
-	return netip.Addr{}, s.absent(candidates, local)
+	return netip.Addr{}, s.absentAddrError(candidates, local)
 }
 
 // candidates returns the addresses of the first source that has any, and the interfaces that must have
@@ -44,7 +44,7 @@ func (s AddrSearch) Find(ctx context.Context) (netip.Addr, error) {
 // another network.
 func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfaces string) {
 	f := s.Finder
-	usable := s.withoutAliases(ctx)
+	usable := s.loopbackFilter(ctx)
 	if s.Found != nil && s.Found.Addr.IsValid() && !s.Found.Addr.IsUnspecified() {
 		if addrs := usable([]netip.Addr{s.Found.Addr}); len(addrs) > 0 {
 			return addrs, ""
@@ -53,28 +53,28 @@ func (s AddrSearch) candidates(ctx context.Context) (addrs []netip.Addr, interfa
 	if f.SelfIP.IsValid() && !f.SelfIP.IsUnspecified() {
 		return []netip.Addr{f.SelfIP}, ""
 	}
-	if addrs := literals(s.PeerURLs); len(addrs) > 0 {
+	if addrs := literalAddrs(s.PeerURLs); len(addrs) > 0 {
 		return addrs, ""
 	}
-	if addrs := usable(s.discovered()); len(addrs) > 0 {
+	if addrs := usable(s.discoveredAddrs()); len(addrs) > 0 {
 		return s.withPodAddr(addrs), f.Interface
 	}
-	if addrs := s.configured(); len(addrs) > 0 {
+	if addrs := s.configuredAddrs(); len(addrs) > 0 {
 		return addrs, f.Interface
 	}
-	if s.Last.IsValid() {
-		return []netip.Addr{s.Last}, ""
+	if s.LastAddr.IsValid() {
+		return []netip.Addr{s.LastAddr}, ""
 	}
-	if addrs := usable(s.resolved(ctx)); len(addrs) > 0 {
+	if addrs := usable(s.resolvedAddrs(ctx)); len(addrs) > 0 {
 		return s.withPodAddr(addrs), f.Interface
 	}
-	return s.withPodAddr(s.ofInterface()), f.Interface
+	return s.withPodAddr(s.interfaceAddrs()), f.Interface
 }
 
-// withoutAliases returns a filter for the addresses of the member's name. It drops loopback addresses,
+// loopbackFilter returns a filter for the addresses of the member's name. It drops loopback addresses,
 // such as the 127.0.1.1 of /etc/hosts, because no other host reaches them. systemd-resolved
 // returns them as DNS answers while the name servers are down or slow.
-func (s AddrSearch) withoutAliases(ctx context.Context) func([]netip.Addr) []netip.Addr {
+func (s AddrSearch) loopbackFilter(ctx context.Context) func([]netip.Addr) []netip.Addr {
 	intended := sync.OnceValue(func() bool { return hosturl.Loopback(hosturl.FirstHost(s.PeerURLs)) || s.onOneHost(ctx) })
 	return func(addrs []netip.Addr) []netip.Addr {
 		return slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr.IsLoopback() && !intended() })
@@ -91,9 +91,9 @@ func (s AddrSearch) onOneHost(ctx context.Context) bool {
 		}
 		other := s
 		other.PeerURLs = m.PeerURLs
-		addrs := other.discovered()
+		addrs := other.discoveredAddrs()
 		if len(addrs) == 0 {
-			addrs = other.resolved(ctx)
+			addrs = other.resolvedAddrs(ctx)
 		}
 		if slices.ContainsFunc(addrs, netip.Addr.IsLoopback) {
 			return true
@@ -102,8 +102,8 @@ func (s AddrSearch) onOneHost(ctx context.Context) bool {
 	return len(s.Members) <= 1
 }
 
-// literals returns the hosts of URLs that are addresses of one machine.
-func literals(urls []string) (addrs []netip.Addr) {
+// literalAddrs returns the hosts of URLs that are addresses of one machine.
+func literalAddrs(urls []string) (addrs []netip.Addr) {
 	for _, u := range urls {
 		if addr, err := netip.ParseAddr(hosturl.Host(u)); err == nil && !hosturl.Wildcard(addr.String()) {
 			addrs = append(addrs, addr.Unmap())
@@ -112,12 +112,12 @@ func literals(urls []string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// discovered returns the addresses that a discovery source has for the member's peer URLs.
-func (s AddrSearch) discovered() []netip.Addr {
+// discoveredAddrs returns the addresses that a discovery source has for the member's peer URLs.
+func (s AddrSearch) discoveredAddrs() []netip.Addr {
 	if s.Finder.FromInitialCluster() {
 		return nil
 	}
-	peers := s.Seen
+	peers := s.SeenPeers
 	if len(peers) == 0 && s.Found != nil {
 		peers = s.Found.Peers
 	}
@@ -139,19 +139,19 @@ func (s AddrSearch) withPodAddr(known []netip.Addr) []netip.Addr {
 	return known
 }
 
-// configured returns the address at which etcd's configuration has the peers connect, if there is only one.
-func (s AddrSearch) configured() []netip.Addr {
+// configuredAddrs returns the address at which etcd's configuration has the peers connect, if there is only one.
+func (s AddrSearch) configuredAddrs() []netip.Addr {
 	etcd := s.Finder.Etcd
 	for _, urls := range [][]string{etcd.AdvertisePeerURLs, etcd.ListenPeerURLs} {
-		if addrs := literals(urls); len(urls) == 1 && len(addrs) == 1 && !addrs[0].IsLoopback() {
+		if addrs := literalAddrs(urls); len(urls) == 1 && len(addrs) == 1 && !addrs[0].IsLoopback() {
 			return addrs
 		}
 	}
 	return nil
 }
 
-// resolved returns the addresses of the first of the member's hosts that has any.
-func (s AddrSearch) resolved(ctx context.Context) []netip.Addr {
+// resolvedAddrs returns the addresses of the first of the member's hosts that has any.
+func (s AddrSearch) resolvedAddrs(ctx context.Context) []netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
 	defer cancel()
 	for _, u := range s.PeerURLs {
@@ -163,9 +163,9 @@ func (s AddrSearch) resolved(ctx context.Context) []netip.Addr {
 	return nil
 }
 
-// ofInterface returns the address of --interface, if that names one interface or network with one address
+// interfaceAddrs returns the address of --interface, if that names one interface or network with one address
 // of the wildcard's family. In a wider choice, the only address may be another network's.
-func (s AddrSearch) ofInterface() []netip.Addr {
+func (s AddrSearch) interfaceAddrs() []netip.Addr {
 	f := s.Finder
 	if f.Interface == "" || strings.ContainsAny(f.Interface, ",!*") {
 		return nil
@@ -179,8 +179,8 @@ func (s AddrSearch) ofInterface() []netip.Addr {
 	return addrs
 }
 
-// absent is the error of a search that has found none of its candidates on this host.
-func (s AddrSearch) absent(candidates, local []netip.Addr) *exit.Error {
+// absentAddrError is the error of a search that has found none of its candidates on this host.
+func (s AddrSearch) absentAddrError(candidates, local []netip.Addr) *exit.Error {
 	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonListenAddressAbsent,
 		Msg: "--listen-self needs this member's address, which this host does not have",

@@ -29,7 +29,7 @@ func TestAddrSearch(t *testing.T) {
 		absent, named             = "203.0.113.1", "http://a.example.org:2380"
 	)
 	seen := func(list string) func(*AddrSearch) {
-		return func(s *AddrSearch) { s.Seen = []discovery.Peer{{PeerURLs: []string{named}, Addrs: addrs(list)}} }
+		return func(s *AddrSearch) { s.SeenPeers = []discovery.Peer{{PeerURLs: []string{named}, Addrs: addrs(list)}} }
 	}
 	selfIP := func(ip string) func(*AddrSearch) { return func(s *AddrSearch) { s.Finder.SelfIP = addrs(ip)[0] } }
 	stored := func(url string) func(*AddrSearch) { return func(s *AddrSearch) { s.PeerURLs = []string{url} } }
@@ -44,7 +44,7 @@ func TestAddrSearch(t *testing.T) {
 			}
 			urls := []string{"http://b.example.org:2380"}
 			s.Members = []seed.Member{{PeerURLs: s.PeerURLs}, {PeerURLs: urls}}
-			s.Seen = append(s.Seen, discovery.Peer{PeerURLs: urls, Addrs: addrs(others)})
+			s.SeenPeers = append(s.SeenPeers, discovery.Peer{PeerURLs: urls, Addrs: addrs(others)})
 		}
 	}
 	const alias = "127.0.1.1"
@@ -69,7 +69,7 @@ func TestAddrSearch(t *testing.T) {
 			name: "the peer listener", want: private,
 			change: func(s *AddrSearch) { s.Finder.Etcd.ListenPeerURLs = []string{"http://" + private + ":2380"} },
 		},
-		{name: "the last search", change: func(s *AddrSearch) { s.Last = addrs(private)[0] }, want: private},
+		{name: "the last search", change: func(s *AddrSearch) { s.LastAddr = addrs(private)[0] }, want: private},
 		{name: "the system's resolver", resolves: "::ffff:" + private, want: private, lookups: 1},
 		{name: "Debian's own name", resolves: "127.0.1.1 " + private, want: private, lookups: 1},
 		{name: "localhost", change: stored("http://localhost:2380"), resolves: "::1 127.0.0.1", want: "127.0.0.1", lookups: 1},

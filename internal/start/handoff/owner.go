@@ -23,16 +23,16 @@ func (b *Builder) writeConfig(data []byte) error {
 	case special: // etcd's user may have made a link, and must not get the file behind it.
 	case mode&0o004 == 0 && !b.Exec(): // With exec, etcd runs as root too.
 		// In a container, root may be unable to give a file away. etcd then runs as root, too.
-		if atomicfile.Replace(b.ConfigOut, data, mode, b.readerOf(mode)) == nil {
+		if atomicfile.Replace(b.ConfigOut, data, mode, b.configOwner(mode)) == nil {
 			return nil
 		}
 	}
 	return atomicfile.Write(b.ConfigOut, data, mode)
 }
 
-// readerOf returns the owner for a copy of a static configuration file that not everybody may read. That
+// configOwner returns the owner for a copy of a static configuration file that not everybody may read. That
 // is the file's own, unless only root may read it. The copy then belongs to the owner of the data.
-func (b *Builder) readerOf(mode os.FileMode) *atomicfile.Owner {
+func (b *Builder) configOwner(mode os.FileMode) *atomicfile.Owner {
 	uid, gid, known := fsaccess.OwnerOf(b.Etcd.File)
 	if !known {
 		return nil

@@ -10,7 +10,7 @@
 //  3. AskPeers asks the peers, and returns what package verdict makes of their answers.
 //  4. MayRejoin returns whether data that can never run again may be moved aside.
 //
-// Package decision chooses the next step from these results. Only the reasons that MayStop lists may
+// Package decision chooses the next step from these results. Only the reasons that MayStopRestart lists may
 // end a restart.
 package restartcheck
 
@@ -38,7 +38,7 @@ type Node struct {
 	Pod                podname.Pod // the zero value unless a kubelet has named this node
 	IfRunning          decision.IfRunning
 	ReplaceAfter       time.Duration
-	Joins              bool  // an empty disk would join the running cluster
+	MayJoin            bool  // an empty disk would join the running cluster
 	SeedingErr         error // why it could not do so now
 	Dry                bool  // the run writes nothing, and does not wait for DNS to be corrected
 
@@ -63,8 +63,8 @@ type Evidence struct {
 	Mismatch error
 	// WithoutDNS is set if discovery had no usable answer.
 	WithoutDNS bool
-	// Seen are the peers of the last answer, even an incomplete one.
-	Seen []discovery.Peer
+	// SeenPeers are the peers of the last answer, even an incomplete one.
+	SeenPeers []discovery.Peer
 }
 
 // storedURLs are the member's peer URLs according to its data. A removed member's data may lack them.

@@ -18,15 +18,15 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// othersStart is how long the other members may take to answer if all are started at once.
-const othersStart = 10 * time.Second
+// peersStartTime is how long the other members may take to answer if all are started at once.
+const peersStartTime = 10 * time.Second
 
 const waitForDNS = "DNS to name this member"
 
 // Conflict is a conflict between discovery and the data. A DNS update may still resolve it.
 type Conflict struct {
-	// Lasts is how long the conflict may take to end by itself. With 0, it is final.
-	Lasts time.Duration
+	// MaxDuration is how long the conflict may take to end by itself. With 0, it is final.
+	MaxDuration time.Duration
 	// UntilTimeout means that DNS may be corrected at any time, so only --timeout ends the wait.
 	UntilTimeout bool
 	Wait         progress.Wait
@@ -35,11 +35,11 @@ type Conflict struct {
 // Pause returns the pause before discovery is asked again, or false if the conflict is final. left is
 // the time until the first conflict of this wait should have ended by itself.
 func (c Conflict) Pause(left time.Duration) (_ time.Duration, again bool) {
-	pause := peerset.RecheckAfter(c.Lasts)
+	pause := peerset.RecheckAfter(c.MaxDuration)
 	switch {
 	case c.UntilTimeout:
 		return pause, true
-	case c.Lasts == 0, left <= 0:
+	case c.MaxDuration == 0, left <= 0:
 		return 0, false
 	}
 	return min(pause, max(left, peerset.MinRecheck)), true
@@ -53,13 +53,13 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 		f.Mismatch = n.Facts.SchemeRefusal(cause, running, n.schemeUpdate(c, running))
 		f.Conflict.Wait = progress.Wait{For: "the running cluster", Cause: cause}
 		if len(running) == 0 { // the others may be starting, too
-			f.Conflict.Lasts = othersStart
+			f.Conflict.MaxDuration = peersStartTime
 		}
 		return f
 	}
 
-	f.Mismatch = n.Facts.ForeignData(c, l.Plan, addressOf(c.StoredSelf.PeerURLs, l.Found.Peer()), running)
-	if len(running) == 0 && n.allMoved(l.Plan) {
+	f.Mismatch = n.Facts.ForeignData(c, l.Plan, urlsMatchPeerAddrs(c.StoredSelf.PeerURLs, l.Found.Peer()), running)
+	if len(running) == 0 && n.allURLsChanged(l.Plan) {
 		f.Mismatch = n.Facts.AllMoved(c)
 	}
 	cause := "discovery names " + c.Wanted.Name + " for this address, but the data belongs to " + c.StoredSelf.Name
@@ -67,8 +67,8 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 		cause = "discovery has another peer URL for " + c.Wanted.Name + " than the data"
 	}
 	f.Conflict = Conflict{
-		Lasts: discovery.MaxTTL(l.Found.Peers), // caches may have the old addresses
-		Wait:  progress.Wait{For: waitForDNS, Cause: cause},
+		MaxDuration: discovery.MaxTTL(l.Found.Peers), // caches may have the old addresses
+		Wait:        progress.Wait{For: waitForDNS, Cause: cause},
 	}
 	if !n.Dry && n.dnsMayResolve(c, l.Found) {
 		f.waitUntilTimeout()
@@ -91,7 +91,7 @@ func (f *Finding) waitUntilTimeout() {
 func (n Node) dnsMayResolve(c seed.Comparison, found peerset.Set) bool {
 	self := found.Peer()
 	switch sameName := c.Wanted.Name == c.StoredSelf.Name; {
-	case n.State.PackageDefault, addressOf(c.StoredSelf.PeerURLs, self), sameName && n.State.Pending:
+	case n.State.PackageDefault, urlsMatchPeerAddrs(c.StoredSelf.PeerURLs, self), sameName && n.State.Pending:
 		return false // the data is at fault
 	case !sameName && n.SelfName != "", n.FromInitialCluster:
 		return false
@@ -100,16 +100,16 @@ func (n Node) dnsMayResolve(c seed.Comparison, found peerset.Set) bool {
 	return self.TTL > 0 || (notAnAddress != nil && found.Addr.IsValid())
 }
 
-// allMoved reports whether discovery has this member under its stored name, and none of the stored URLs.
-func (n Node) allMoved(plan *seed.Plan) bool {
+// allURLsChanged reports whether discovery has this member under its stored name, and none of the stored URLs.
+func (n Node) allURLsChanged(plan *seed.Plan) bool {
 	kept := slices.ContainsFunc(n.State.Members, func(stored seed.Member) bool {
 		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool { return hosturl.Share(stored.PeerURLs, m.PeerURLs) })
 	})
 	return !kept && n.Disk == decision.DiskMemberData && len(n.State.Members) > 1 && n.State.Self.Name == plan.Self.Name
 }
 
-// addressOf reports whether each stored URL has an address and the port of a discovered peer.
-func addressOf(stored []string, peer discovery.Peer) bool {
+// urlsMatchPeerAddrs reports whether each stored URL has an address and the port of a discovered peer.
+func urlsMatchPeerAddrs(stored []string, peer discovery.Peer) bool {
 	for _, u := range stored {
 		addr, err := netip.ParseAddr(hosturl.Host(u))
 		if err != nil || !slices.Contains(peer.Addrs, addr.Unmap()) || !strings.HasSuffix(u, ":"+strconv.Itoa(int(peer.Port))) {

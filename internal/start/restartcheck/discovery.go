@@ -36,7 +36,7 @@ func isSelf(found peerset.Set, warnings ...exit.Message) Finding {
 
 // Compare returns whether the data is this node's, according to an answer of the discovery source. No
 // answer or a partial answer is no contradiction, because a restart never depends on DNS. running is
-// the result of Running if NeedsPeers is true. omitted is the error of an earlier answer that omitted this
+// the result of RunningMembers if NeedsPeers is true. omitted is the error of an earlier answer that omitted this
 // node and may have come from a cache, or nil.
 func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Finding {
 	if l.Err != nil {
@@ -53,7 +53,7 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		return f
 	}
 	if l.PlanErr != nil {
-		return Finding{Discovered: decision.DiscoveredNothing, Warnings: []exit.Message{Disagreement(l.PlanErr)}}
+		return Finding{Discovered: decision.DiscoveredNothing, Warnings: []exit.Message{DisagreementWarning(l.PlanErr)}}
 	}
 
 	c := n.State.Compare(l.Plan)
@@ -62,7 +62,7 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		return isSelf(l.Found, n.differences(c, l.Plan)...)
 	case n.sharesPodURL(l.Plan.Self.PeerURLs):
 		return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs))
-	case n.moved(running, l.Plan):
+	case n.listedAtNewURL(running, l.Plan):
 		n.Log.Info(movedMessage, zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
 		return isSelf(l.Found)
 	case n.hasOldURL(c, l.Found):
@@ -90,11 +90,11 @@ func WithoutAnswer(n Node, l Lookup) Finding {
 		f.Mismatch = l.Err
 		f.Found = &l.Found
 	case kind == discovery.Unusable:
-		f.Warnings = []exit.Message{Disagreement(l.Err)}
+		f.Warnings = []exit.Message{DisagreementWarning(l.Err)}
 	case kind == discovery.Config, kind == discovery.Plugin:
 		f.Warnings = []exit.Message{{Msg: "cannot ask discovery, which a restart does not need", Details: []string{l.Err.Error()}}}
 	case kind == 0:
-		f.Warnings = []exit.Message{Failure("cannot ask discovery", l.Err)}
+		f.Warnings = []exit.Message{FailureWarning("cannot ask discovery", l.Err)}
 	default:
 		n.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", l.Err.Error()))
 	}
@@ -107,7 +107,7 @@ func WithoutAnswer(n Node, l Lookup) Finding {
 func CompareList(n Node, found peerset.Set) Finding {
 	nothing := Finding{Discovered: decision.DiscoveredNothing}
 	self := n.State.Self
-	stored := slices.IndexFunc(found.Peers, n.isStored)
+	stored := slices.IndexFunc(found.Peers, n.hasStoredURL)
 	switch {
 	case stored == found.Self:
 		return isSelf(found)
@@ -130,7 +130,7 @@ func CompareList(n Node, found peerset.Set) Finding {
 		return nothing
 	}
 	c := n.State.Compare(plan)
-	mismatch := n.Facts.ForeignData(c, plan, addressOf(c.StoredSelf.PeerURLs, found.Peer()), nil)
+	mismatch := n.Facts.ForeignData(c, plan, urlsMatchPeerAddrs(c.StoredSelf.PeerURLs, found.Peer()), nil)
 	return Finding{Discovered: decision.DiscoveredAsOther, Mismatch: mismatch}
 }
 
@@ -146,8 +146,8 @@ func CompareToken(n Node) []exit.Message {
 	}}
 }
 
-// Disagreement is the warning for an answer of discovery that does not fit the data.
-func Disagreement(err error) exit.Message {
+// DisagreementWarning is the warning for an answer of discovery that does not fit the data.
+func DisagreementWarning(err error) exit.Message {
 	return exit.Message{Msg: "discovery does not agree with the existing data", Details: []string{err.Error()}}
 }
 
@@ -157,25 +157,25 @@ func NeedsPeers(n Node, l Lookup) bool {
 	return n.Disk == decision.DiskMemberData && l.Plan != nil && !n.State.Compare(l.Plan).SameMember && !n.sharesPodURL(l.Plan.Self.PeerURLs)
 }
 
-// Running returns the running members of this disk's cluster that list this member.
-func Running(n Node, view barrier.View) (running []barrier.PeerView) {
+// RunningMembers returns the running members of this disk's cluster that list this member.
+func RunningMembers(n Node, view barrier.View) (running []barrier.PeerView) {
 	for _, p := range view.Peers {
-		if _, listed := n.entryAt(p); listed && p.Last.Kind == barrier.Etcd && p.Last.ClusterID == n.State.ClusterID.String() {
+		if _, listed := n.ownEntryAt(p); listed && p.Last.Kind == barrier.Etcd && p.Last.ClusterID == n.State.ClusterID.String() {
 			running = append(running, p)
 		}
 	}
 	return running
 }
 
-// Original returns this member, if an etcd of its cluster answers at its stored URL. view is a round of
+// OriginalAtStoredURL returns this member, if an etcd of its cluster answers at its stored URL. view is a round of
 // the stored members.
-func Original(n Node, view barrier.View) []barrier.PeerView {
+func OriginalAtStoredURL(n Node, view barrier.View) []barrier.PeerView {
 	itself := barrier.PeerView{Member: barrier.Member{ID: n.State.MemberID.String()}, Last: view.SelfLast}
-	return Running(n, barrier.View{Peers: []barrier.PeerView{itself}})
+	return RunningMembers(n, barrier.View{Peers: []barrier.PeerView{itself}})
 }
 
-// entryAt returns this member's entry in the member list of a peer.
-func (n Node) entryAt(p barrier.PeerView) (_ barrier.Member, listed bool) {
+// ownEntryAt returns this member's entry in the member list of a peer.
+func (n Node) ownEntryAt(p barrier.PeerView) (_ barrier.Member, listed bool) {
 	for _, m := range p.Last.Members {
 		if m.ID == n.State.MemberID.String() {
 			return m, true
@@ -184,11 +184,11 @@ func (n Node) entryAt(p barrier.PeerView) (_ barrier.Member, listed bool) {
 	return barrier.Member{}, false
 }
 
-// moved reports whether a running member lists this member at the discovered URL. The URL was then
+// listedAtNewURL reports whether a running member lists this member at the discovered URL. The URL was then
 // updated while this member was down, so its own data does not have the change yet.
-func (n Node) moved(running []barrier.PeerView, plan *seed.Plan) bool {
+func (n Node) listedAtNewURL(running []barrier.PeerView, plan *seed.Plan) bool {
 	return slices.ContainsFunc(running, func(p barrier.PeerView) bool {
-		entry, _ := n.entryAt(p)
+		entry, _ := n.ownEntryAt(p)
 		return hosturl.Same(entry.PeerURLs, plan.Self.PeerURLs)
 	})
 }
@@ -207,7 +207,7 @@ func (n Node) hasOldURL(c seed.Comparison, found peerset.Set) bool {
 		return false
 	}
 	alone := len(n.State.Members) == 1 && len(found.Peers) == 1 && !n.State.PackageDefault
-	return (isMember && alone) || addressOf(c.StoredSelf.PeerURLs, found.Peer())
+	return (isMember && alone) || urlsMatchPeerAddrs(c.StoredSelf.PeerURLs, found.Peer())
 }
 
 // differences returns the differences between the data and the discovered peers that are no reason to

@@ -147,7 +147,7 @@ func TestCompare(t *testing.T) {
 		},
 		{
 			name: "peer TLS was switched on, and nobody runs", found: moved, change: listenWithTLS,
-			want: want{other, exit.Disagree, "peer-scheme", ""}, lasts: othersStart,
+			want: want{other, exit.Disagree, "peer-scheme", ""}, lasts: peersStartTime,
 		},
 		{
 			name: "peer TLS was switched on here only", found: moved, listedAt: "m1", change: listenWithTLS,
@@ -172,16 +172,16 @@ func TestCompare(t *testing.T) {
 				answer := barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: n.State.ClusterID.String(), Members: []barrier.Member{entry}}
 				view.Peers = []barrier.PeerView{{Last: answer}}
 			}
-			f := Compare(n, l, Running(n, view), tt.omitted)
+			f := Compare(n, l, RunningMembers(n, view), tt.omitted)
 			tt.want.check(t, f)
 			advice := exit.Describe(f.Mismatch).Advice()
 			if f.Conflict.UntilTimeout && (advice == "" || f.Conflict.Wait.Why.Advice() != advice || f.Warnings[0].Advice() != "") {
 				t.Errorf("the advice %q belongs to the wait %q, and not to the warning %q", advice, f.Conflict.Wait.Cause, f.Warnings)
 			}
-			if f.Conflict.Lasts != tt.lasts {
-				t.Errorf("the conflict lasts %s", f.Conflict.Lasts)
+			if f.Conflict.MaxDuration != tt.lasts {
+				t.Errorf("the conflict lasts %s", f.Conflict.MaxDuration)
 			}
-			if statuses := refusals()[tt.want.reason]; f.Discovered == other && !slices.Contains(statuses, tt.want.status) {
+			if statuses := allowedRefusals()[tt.want.reason]; f.Discovered == other && !slices.Contains(statuses, tt.want.status) {
 				t.Errorf("the list of refusals has the statuses %v", statuses)
 			}
 		})
@@ -217,10 +217,10 @@ func TestPause(t *testing.T) {
 		left, pause time.Duration // a pause of 0 means that the conflict is final
 	}{
 		{"no TTL", Conflict{}, time.Second, 0},
-		{"within the TTL", Conflict{Lasts: 3 * time.Second}, time.Minute, 3 * time.Second},
-		{"near the end of the TTL", Conflict{Lasts: 3 * time.Second}, time.Second, time.Second},
-		{"after the TTL", Conflict{Lasts: 3 * time.Second}, -time.Second, 0},
-		{"DNS may be corrected", Conflict{Lasts: 3 * time.Second, UntilTimeout: true}, -time.Second, 3 * time.Second},
+		{"within the TTL", Conflict{MaxDuration: 3 * time.Second}, time.Minute, 3 * time.Second},
+		{"near the end of the TTL", Conflict{MaxDuration: 3 * time.Second}, time.Second, time.Second},
+		{"after the TTL", Conflict{MaxDuration: 3 * time.Second}, -time.Second, 0},
+		{"DNS may be corrected", Conflict{MaxDuration: 3 * time.Second, UntilTimeout: true}, -time.Second, 3 * time.Second},
 	} {
 		if pause, again := tt.conflict.Pause(tt.left); pause != tt.pause || again != (tt.pause > 0) {
 			t.Errorf("%s: %s, %t", tt.name, pause, again)

@@ -23,8 +23,8 @@ func CheckEtcd(etcd *etcdconf.Config, version string, typed bool, state *seed.St
 	return append(warnings, stale...), err
 }
 
-// oldPeers returns a warning for each member whose release is too old for an upgrade to this node's etcd.
-func (n Node) oldPeers(peers []verdict.Peer) (warnings []exit.Message) {
+// oldPeerWarnings returns a warning for each member whose release is too old for an upgrade to this node's etcd.
+func (n Node) oldPeerWarnings(peers []verdict.Peer) (warnings []exit.Message) {
 	for _, p := range peers {
 		m, ok := upgrade.PatchWarning(n.EtcdVersion, p.Name, p.Answer.Version)
 		if ok && p.Answer.ClusterID == n.State.ClusterID.String() {
@@ -34,8 +34,8 @@ func (n Node) oldPeers(peers []verdict.Peer) (warnings []exit.Message) {
 	return warnings
 }
 
-// Expiry returns a warning for each of this member's certificates that has expired or soon will.
-func Expiry(etcd *etcdconf.Config) (warnings []exit.Message) {
+// CertExpiryWarnings returns a warning for each of this member's certificates that has expired or soon will.
+func CertExpiryWarnings(etcd *etcdconf.Config) (warnings []exit.Message) {
 	for _, c := range etcd.Certificates() {
 		if m, ok := c.ExpiryWarning(time.Now()); ok {
 			warnings = append(warnings, m)

@@ -21,17 +21,17 @@ type Lookup struct {
 	Found peerset.Set
 	// Err is why the answer is incomplete or lacks this node. It may be a panic.
 	Err error
-	// Seen are all peers in the answer, even if Found has none because they are more than --size.
-	Seen []discovery.Peer
+	// SeenPeers are all peers in the answer, even if Found has none because they are more than --size.
+	SeenPeers []discovery.Peer
 	// Plan is the seed that an empty disk would get from this answer. It is nil with Err or PlanErr.
 	Plan    *seed.Plan
 	PlanErr error
-	// NamesStored is set if the answer has no Plan, but has the stored member at this node.
-	NamesStored bool
+	// HasStoredSelf is set if the answer has no Plan, but has the stored member at this node.
+	HasStoredSelf bool
 }
 
 // Conclusive reports whether the answer shows which member this node is.
-func (l Lookup) Conclusive() bool { return l.Plan != nil || l.NamesStored }
+func (l Lookup) Conclusive() bool { return l.Plan != nil || l.HasStoredSelf }
 
 // omitsNode reports whether the answer is complete and lacks this node.
 func (l Lookup) omitsNode() bool {
@@ -73,17 +73,17 @@ func (n Node) lookUp(ctx context.Context, finder *peerset.Finder, source discove
 	retry := n.Disk == decision.DiskMemberData || n.Disk == decision.DiskRemoved
 	answer := finder.Ask(ctx, source, retry)
 	found, err := finder.Identify(answer)
-	l := Lookup{Answer: answer, Found: found, Err: err, Seen: found.Peers}
+	l := Lookup{Answer: answer, Found: found, Err: err, SeenPeers: found.Peers}
 
 	// Discovery rejects an answer with more peers than --size, although such an answer shows which member
 	// this node is. It is fetched again without the limit, and counts if it contradicts the data.
 	if errorKind(err) == discovery.Unusable && n.Disk == decision.DiskMemberData && n.Mode != decision.CheckOff {
-		l.Seen = finder.AnySize(ctx, barrier.MaxMembers)
+		l.SeenPeers = finder.AnySize(ctx, barrier.MaxMembers)
 		if answer.Err != nil {
-			l.Answer.Peers = l.Seen
+			l.Answer.Peers = l.SeenPeers
 		}
-		if finder.Size > 0 && len(l.Seen) > finder.Size {
-			if self, err := finder.Match(l.Seen); err == nil && !n.isStored(self.Peer()) {
+		if finder.Size > 0 && len(l.SeenPeers) > finder.Size {
+			if self, err := finder.Match(l.SeenPeers); err == nil && !n.hasStoredURL(self.Peer()) {
 				l.Found = self
 				l.Err = nil
 			}
@@ -95,10 +95,10 @@ func (n Node) lookUp(ctx context.Context, finder *peerset.Finder, source discove
 	}
 	if l.Plan == nil && len(l.Found.Peers) > 0 {
 		self, err := finder.Match(l.Found.Peers)
-		l.NamesStored = err == nil && n.isStored(self.Peer())
+		l.HasStoredSelf = err == nil && n.hasStoredURL(self.Peer())
 	}
 	return l
 }
 
-// isStored reports whether a discovered peer has a URL of the member in the data.
-func (n Node) isStored(p discovery.Peer) bool { return hosturl.Share(p.PeerURLs, n.storedURLs()) }
+// hasStoredURL reports whether a discovered peer has a URL of the member in the data.
+func (n Node) hasStoredURL(p discovery.Peer) bool { return hosturl.Share(p.PeerURLs, n.storedURLs()) }

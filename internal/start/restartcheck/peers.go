@@ -46,7 +46,7 @@ func AskPeers(ctx context.Context, n Node, finder *peerset.Finder, prober barrie
 			result = verdict.Decide(disk, peers)
 		}
 	}
-	round := Round{Result: result, Warnings: append(warnings, n.oldPeers(peers)...)}
+	round := Round{Result: result, Warnings: append(warnings, n.oldPeerWarnings(peers)...)}
 	if round.Verdict == verdict.Contested {
 		round.Warnings = append(round.Warnings, n.Facts.Contested(round.Result))
 	}
@@ -89,7 +89,7 @@ func (n Node) verdictPeers(d verdict.Disk) (peers []verdict.Peer) {
 	for _, m := range n.State.Members {
 		peers = append(peers, verdict.Peer{Name: m.Name, URLs: m.PeerURLs, Stored: true, Voter: !m.IsLearner})
 	}
-	for _, p := range n.Seen {
+	for _, p := range n.SeenPeers {
 		i := slices.IndexFunc(peers, func(known verdict.Peer) bool { return hosturl.Share(known.URLs, p.PeerURLs) })
 		if i < 0 {
 			i = len(peers)
@@ -122,11 +122,11 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 ) {
 	peers = n.verdictPeers(d)
 	if prober.Dial == nil {
-		prober.Dial = finder.DialAsEtcd(n.Seen, storedHosts(peers))
+		prober.Dial = finder.DialAsEtcd(n.SeenPeers, storedHosts(peers))
 	}
 	ask, err := prober.AskEtcdFunc()
 	if err != nil {
-		return nil, []exit.Message{Failure("cannot ask the peers", err)}
+		return nil, []exit.Message{FailureWarning("cannot ask the peers", err)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -151,7 +151,7 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 		got := <-answers
 		p := &peers[got.peer]
 		if got.err != nil {
-			warnings = append(warnings, Failure("cannot ask "+p.Name, got.err))
+			warnings = append(warnings, FailureWarning("cannot ask "+p.Name, got.err))
 		}
 		got.IsAskingMember = got.IsAskingMember && !n.isOwnAddr(finder, got.Addr) // verify may be given a backup of the etcd that runs here
 		p.Answer = got.EtcdAnswer

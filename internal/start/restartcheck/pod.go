@@ -76,7 +76,7 @@ type OtherPodCheck struct {
 // WithSource returns the Finding that replaces f, which compares the data only with the answer l.
 func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Finding {
 	conflicts := f.Discovered == decision.DiscoveredAsOther
-	if f.Discovered == decision.DiscoveredSelf || l.NamesStored || (conflicts && c.wrongScheme()) {
+	if f.Discovered == decision.DiscoveredSelf || l.HasStoredSelf || (conflicts && c.wrongScheme()) {
 		return f
 	}
 	running := c.runningAt(c.Facts.Plan)
@@ -109,7 +109,7 @@ func (c OtherPodCheck) WithoutSource(ctx context.Context, f Finding) Finding {
 // runningAt returns the running members at the URLs of a plan, including those of the plan's own member.
 func (c OtherPodCheck) runningAt(plan *seed.Plan) []barrier.PeerView {
 	view := c.Ask(plan)
-	return append(Running(c.Node, view), Original(c.Node, view)...)
+	return append(RunningMembers(c.Node, view), OriginalAtStoredURL(c.Node, view)...)
 }
 
 // listedAtPod reports whether a running member lists this one under this pod's name and namespace. If no
@@ -121,7 +121,7 @@ func (c OtherPodCheck) listedAtPod(running []barrier.PeerView) bool {
 		}
 	}
 	return slices.ContainsFunc(running, func(p barrier.PeerView) bool {
-		entry, _ := c.entryAt(p)
+		entry, _ := c.ownEntryAt(p)
 		return anyHost(entry.PeerURLs, c.Pod.HasNameAndNamespace)
 	})
 }
@@ -135,10 +135,10 @@ func (c OtherPodCheck) movedHere(f Finding) Finding {
 	return f
 }
 
-// keepsOldNames is Renamed for a partial answer. A cluster whose old names still lead to its pods would
+// keepsOldNames is OnlyHostsRenamed for a partial answer. A cluster whose old names still lead to its pods would
 // otherwise restart no member while one pod is missing.
 func (c OtherPodCheck) keepsOldNames(ctx context.Context, l Lookup) bool {
-	found, err := c.Finder.Match(withAddrs(ctx, l.Seen, c.Finder.HostAddrs))
+	found, err := c.Finder.Match(withAddrs(ctx, l.SeenPeers, c.Finder.HostAddrs))
 	return err == nil && c.machinesAtStoredURLs(ctx, found, c.Finder.HostAddrs) > len(c.State.Members)/2
 }
 

@@ -8,15 +8,15 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// MayStop reports whether err may keep a member with data from starting. Any other error must become a
+// MayStopRestart reports whether err may keep a member with data from starting. Any other error must become a
 // warning.
-func MayStop(err error) bool {
-	_, listed := refusals()[exit.ReasonOf(err)]
+func MayStopRestart(err error) bool {
+	_, listed := allowedRefusals()[exit.ReasonOf(err)]
 	return listed
 }
 
-// Failure is the warning for an error that does not stop a restart. what is the thing that has failed.
-func Failure(what string, err error) exit.Message {
+// FailureWarning is the warning for an error that does not stop a restart. what is the thing that has failed.
+func FailureWarning(what string, err error) exit.Message {
 	m := exit.Message{Msg: what + ", which does not stop a member with data", Details: []string{err.Error()}}
 	if bug, ok := errors.AsType[*panics.Error](err); ok {
 		m.Details = append(m.Details, strings.Split(strings.ReplaceAll(bug.Stack, "\t", "  "), "\n")...)
@@ -25,9 +25,9 @@ func Failure(what string, err error) exit.Message {
 	return m
 }
 
-// refusals are the only reasons that may stop a member with data, each with its exit statuses. A test
+// allowedRefusals are the only reasons that may stop a member with data, each with its exit statuses. A test
 // compares them with docs/design/restart.md.
-func refusals() map[exit.Reason][]exit.Status {
+func allowedRefusals() map[exit.Reason][]exit.Status {
 	return map[exit.Reason][]exit.Status{
 		// The disk shows that etcd must not open it.
 		exit.ReasonDamaged:              {exit.Damaged},

@@ -39,8 +39,8 @@ func TestRefusalsAreThoseOfTheDesignPage(t *testing.T) {
 			documented[exit.Reason(strings.Trim(reason, "`"))] = statuses
 		}
 	}
-	if !maps.EqualFunc(documented, refusals(), slices.Equal) {
-		t.Errorf("the page and the code differ\npage: %v\ncode: %v", documented, refusals())
+	if !maps.EqualFunc(documented, allowedRefusals(), slices.Equal) {
+		t.Errorf("the page and the code differ\npage: %v\ncode: %v", documented, allowedRefusals())
 	}
 	for _, mention := range regexp.MustCompile(`\b(\d\d) \x60([a-z0-9-]+)\x60`).FindAllStringSubmatch(string(page), -1) {
 		status, _ := strconv.Atoi(mention[1]) // the pattern admits only digits
@@ -67,7 +67,7 @@ func TestMayStop(t *testing.T) {
 		{"a bug", errors.New("unexpected"), false},
 		{"no error", nil, false},
 	} {
-		if got := MayStop(tt.err); got != tt.want {
+		if got := MayStopRestart(tt.err); got != tt.want {
 			t.Errorf("%s: got %t", tt.name, got)
 		}
 	}

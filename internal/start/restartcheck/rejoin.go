@@ -19,7 +19,7 @@ func CompareRemoved(n Node, l Lookup) decision.Discovered {
 	case l.Err != nil:
 		n.Log.Debug("discovery has no complete answer", zap.Error(l.Err))
 		return decision.DiscoveredNothing
-	case len(n.storedURLs()) > 0 && !n.isStored(l.Found.Peer()):
+	case len(n.storedURLs()) > 0 && !n.hasStoredURL(l.Found.Peer()):
 		return decision.DiscoveredAsOther
 	}
 	return decision.DiscoveredSelf
@@ -33,7 +33,7 @@ func MayRejoin(n Node, result verdict.Result, graceLeft time.Duration) (_ decisi
 	switch {
 	case removed && result.Proof == verdict.Unconfirmed:
 		return decision.RejoinLater, "no majority of the stored voters has confirmed the removal"
-	case !n.Joins, !removed && !replacesSeed:
+	case !n.MayJoin, !removed && !replacesSeed:
 		return decision.RejoinNever, ""
 	case removed && result.Proof == verdict.Unprovable:
 		return decision.RejoinNever, "the other voter alone is no majority, and may have been started with --force-new-cluster"

@@ -47,7 +47,7 @@ func TestMayRejoin(t *testing.T) {
 	}{
 		{"all are met", func(*input) {}, now, ""},
 		{"not removed", func(in *input) { in.Verdict = verdict.Replaced }, never, ""},
-		{"--if-running=refuse", func(in *input) { in.Joins = false }, never, ""},
+		{"--if-running=refuse", func(in *input) { in.MayJoin = false }, never, ""},
 		{"a minority reports it", func(in *input) { in.Proof = verdict.Unconfirmed }, later, "no majority"},
 		{"the only other voter reports it", func(in *input) { in.Proof = verdict.Unprovable }, never, "--force-new-cluster"},
 		{"discovery does not answer", func(in *input) { in.Discovered = decision.DiscoveredNothing }, later, "no complete answer"},
@@ -73,7 +73,7 @@ func TestMayRejoin(t *testing.T) {
 					Witnesses: []verdict.Peer{{Discovered: true}},
 				},
 			}
-			in.Joins = true
+			in.MayJoin = true
 			in.IfRunning = decision.Join
 			in.Discovered = decision.DiscoveredSelf
 			tt.change(&in)

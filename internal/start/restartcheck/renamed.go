@@ -17,10 +17,10 @@ import (
 // Resolver returns the addresses of a host, or none if they are unknown.
 type Resolver func(ctx context.Context, host string) []netip.Addr
 
-// Renamed reports whether an answer that conflicts with the data only has new names for the same
+// OnlyHostsRenamed reports whether an answer that conflicts with the data only has new names for the same
 // machines. It then returns the Finding that replaces the conflict. It resolves the stored hosts, so it
 // is not for an answer that agrees with the data.
-func Renamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding, renamed bool) {
+func OnlyHostsRenamed(ctx context.Context, n Node, l Lookup, resolve Resolver) (_ Finding, renamed bool) {
 	if n.Disk != decision.DiskMemberData || n.State.PackageDefault || n.wrongScheme() {
 		return Finding{}, false
 	}

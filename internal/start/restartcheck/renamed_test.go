@@ -59,7 +59,7 @@ func TestRenamed(t *testing.T) {
 			if tt.change != nil {
 				tt.change(&n, &l.Found)
 			}
-			f, renamed := Renamed(t.Context(), n, l, func(_ context.Context, host string) (addrs []netip.Addr) {
+			f, renamed := OnlyHostsRenamed(t.Context(), n, l, func(_ context.Context, host string) (addrs []netip.Addr) {
 				for _, machine := range tt.hosts[host] {
 					addrs = append(addrs, addr(machine))
 				}

@@ -53,7 +53,7 @@ func (n Node) schemeUpdate(c seed.Comparison, running []barrier.PeerView) []stri
 		return nil
 	}
 	for _, p := range running {
-		entry, _ := n.entryAt(p)
+		entry, _ := n.ownEntryAt(p)
 		if p.Member.ID == entry.ID || !hosturl.Same(entry.PeerURLs, c.StoredSelf.PeerURLs) {
 			return nil
 		}

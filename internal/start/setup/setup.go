@@ -66,7 +66,7 @@ func SetAccess(cfg *agent.Config, access *etcdclient.Access) {
 	cfg.Connect = func(endpoints []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
 		return access.Connect(endpoints, dial)
 	}
-	cfg.Denial = func() etcdclient.Denial { return access.Denial(etcd) }
+	cfg.PredictDenial = func() etcdclient.Denial { return access.Denial(etcd) }
 }
 
 // CheckLaunch refuses a configuration with which this etcd would not start, before any wait and before
