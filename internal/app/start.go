@@ -67,8 +67,7 @@ func (o *startOptions) emptyDiskFlags() []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "if-running", Value: string(decision.Refuse), EnvVars: []string{"ETCDINIT_IF_RUNNING"}, Category: groupSafe,
-			Usage: "`ACTION` if this disk is empty but its cluster is running: refuse (unless this node was already added as a learner), " +
-				"join (add it as a learner) or replace (also remove the member that lost this disk)",
+			Usage:       "`ACTION` if this disk is empty but its cluster runs: refuse, join, or replace the lost member",
 			Destination: &o.ifRunning,
 		},
 		&cli.DurationFlag{
