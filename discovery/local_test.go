@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"errors"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -64,5 +65,23 @@ func TestChoice(t *testing.T) {
 				t.Errorf("got %v, want %v, %v: %s", err, tt.kind, tt.final, tt.want)
 			}
 		})
+	}
+}
+
+func TestUsableAddrs(t *testing.T) {
+	for _, tt := range []struct {
+		name, ip string
+		want     bool
+	}{
+		{"private", "10.0.0.5", true},
+		{"global IPv6", "2001:db8::5", true},
+		{"loopback", "127.0.0.1", true},
+		{"link-local", "169.254.0.5", false},
+		{"link-local IPv6", "fe80::5", false},
+	} {
+		got := usable([]net.Addr{&net.IPNet{IP: net.ParseIP(tt.ip), Mask: net.CIDRMask(120, 128)}})
+		if (len(got) == 1) != tt.want {
+			t.Errorf("%s: got %v", tt.name, got)
+		}
 	}
 }

@@ -61,8 +61,8 @@ func TestFeedThrowsAway(t *testing.T) {
 		lags          bool
 	}{
 		{"one byte changed", changed, whole, []string{"m2", "m3"}, false},
-		{"cut", cut, whole, []string{"m2", "m3"}, false},
-		{"all of them", cut, changed, []string{"m2", "m3", "m1"}, false},
+		{"truncated", cut, whole, []string{"m2", "m3"}, false},
+		{"every copy is damaged", cut, changed, []string{"m2", "m3", "m1"}, false},
 		{"from before the add", whole, whole, []string{"m2", "m2"}, true},
 		{"slow", whole, whole, []string{"m2"}, false},
 	} {
@@ -127,8 +127,12 @@ func TestFeedThrowsAway(t *testing.T) {
 				t.Errorf("asked %v, want %v", names, tt.asked)
 			}
 			s := n.state(t)
-			if want := tt.name != "all of them"; s.Fed != want || s.MemberID != joined.Self.ID || len(s.Staged)+len(s.Leftovers) > 0 {
+			if want := tt.name != "every copy is damaged"; s.Fed != want || s.MemberID != joined.Self.ID || len(s.Staged)+len(s.Leftovers) > 0 {
 				t.Errorf("%+v", s)
+			}
+			a.join.copyTried = false // as in the next run
+			if a.joinNode().WantsCopy == s.Fed {
+				t.Error("the next run must copy the database only if the seed lacks it")
 			}
 		})
 	}

@@ -4,6 +4,7 @@ package agent
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -47,4 +48,16 @@ func TestLocked(t *testing.T) {
 			r.ok()
 		})
 	}
+}
+
+// A staging directory is no leftover while its run holds the lock. That run may still replace the data.
+func TestRestartRespectsTheLock(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	must(t, os.Mkdir(filepath.Join(n.data, ".etcdinit-seed-00112233445566aa"), 0o700))
+	dir, err := os.Open(n.data)
+	must(t, err)
+	defer dir.Close()
+	must(t, unix.Flock(int(dir.Fd()), unix.LOCK_EX))
+	n.start(t).refused(exit.Busy, "", "another etcdinit is working in "+n.data)
 }

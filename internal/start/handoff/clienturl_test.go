@@ -37,6 +37,7 @@ func TestClientURLWarning(t *testing.T) {
 		"peers on both networks":         {resolved: own, peers: own + " " + other, clients: other, want: notListening},
 		"loopback":                       {resolved: own, peers: all, clients: local, want: notListening},
 		"etcd's default":                 {resolved: own, peers: all, want: notListening},
+		"etcd's default peer listener":   {resolved: own, clients: own},
 		"a cluster on loopback":          {resolved: local, peers: all, clients: "localhost"},
 		"NAT":                            {resolved: own, peers: other, clients: other},
 		"no answer, another network":     {peers: own + " " + local, clients: other + " " + local, want: notListening},

@@ -52,17 +52,17 @@ func TestAdvertisedClients(t *testing.T) {
 			"http://lb.example.org:80",
 		},
 		{"discovery", nil, []string{"http://m1.example.org:12379"}, []string{"http://m1.example.org:2379"}, "http://m1.example.org:12379"},
-		{"silent, as stored", nil, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
-		{"silent, another name stored", nil, nil, []string{"http://public.example.org:32379"}, "http://public.example.org:32379"},
+		{"no answer, as stored", nil, nil, []string{"http://m1.example.org:2379"}, "http://m1.example.org:2379"},
+		{"no answer, another name stored", nil, nil, []string{"http://public.example.org:32379"}, "http://public.example.org:32379"},
 		{
-			"silent, another port now",
+			"no answer, another port now",
 			[]etcdconf.Flag{{Name: "listen-client-urls", Value: "http://0.0.0.0:4001"}},
 			nil,
 			[]string{"http://m1.example.org:2379"},
 			"http://m1.example.org:4001",
 		},
 		{
-			"silent, TLS now", append([]etcdconf.Flag{{Name: "listen-client-urls", Value: "https://0.0.0.0:2379"}}, tls...), nil,
+			"no answer, TLS now", append([]etcdconf.Flag{{Name: "listen-client-urls", Value: "https://0.0.0.0:2379"}}, tls...), nil,
 			[]string{"http://public.example.org:2379"},
 			"https://m1.example.org:2379",
 		},
@@ -119,6 +119,18 @@ func TestAdvertisedClientsOnLoopback(t *testing.T) {
 		if got := b.For(&self).AdvertiseClientURLs; !slices.Equal(got, []string{tt.want}) {
 			t.Errorf("%s: got %v, want %s", tt.name, got, tt.want)
 		}
+	}
+}
+
+// etcd refuses the flag --listen-client-urls without an advertised URL, so a first start must get one.
+func TestAdvertisedClientsAtFirstStartWithList(t *testing.T) {
+	self := seed.Member{Name: "a", PeerURLs: []string{"http://192.0.2.7:2380"}}
+	b := Builder{
+		Etcd:      &etcdconf.Config{ListenClientURLs: []string{"http://0.0.0.0:2379"}},
+		Discovery: peerset.Options{List: peerset.List{self}},
+	}
+	if got := b.For(&self).AdvertiseClientURLs; !slices.Equal(got, []string{"http://192.0.2.7:2379"}) {
+		t.Errorf("got %v", got)
 	}
 }
 

@@ -69,6 +69,10 @@ func TestAddrSearch(t *testing.T) {
 			name: "the peer listener", want: private,
 			change: func(s *AddrSearch) { s.Finder.Etcd.ListenPeerURLs = []string{"http://" + private + ":2380"} },
 		},
+		{
+			name: "the advertised URL has a name", resolves: private, want: private, lookups: 1,
+			change: func(s *AddrSearch) { s.Finder.Etcd.AdvertisePeerURLs = []string{named} },
+		},
 		{name: "the last search", change: func(s *AddrSearch) { s.LastAddr = addrs(private)[0] }, want: private},
 		{name: "the system's resolver", resolves: "::ffff:" + private, want: private, lookups: 1},
 		{name: "Debian's own name", resolves: "127.0.1.1 " + private, want: private, lookups: 1},

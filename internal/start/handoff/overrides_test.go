@@ -5,6 +5,7 @@ package handoff
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,5 +71,28 @@ func TestSkipDefragWithoutRoom(t *testing.T) {
 				t.Errorf("no %q in\n%s", tt.output, written)
 			}
 		})
+	}
+}
+
+func TestOnlyExecSkipsTheCorruptCheck(t *testing.T) {
+	etcd, err := etcdconf.Load("", nil, []string{"ETCD_DATA_DIR=/d", "ETCD_FEATURE_GATES=InitialCorruptCheck=true"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	launches := func(etcdconf.Handoff) error { return nil }
+	for _, tt := range []struct {
+		name    string
+		options Options
+		want    []etcdconf.Flag
+	}{
+		{"exec", Options{CheckLaunch: launches}, []etcdconf.Flag{{Name: "feature-gates", Value: "InitialCorruptCheck=false"}}},
+		{"init", Options{ConfigOut: "out.yaml"}, nil},
+	} {
+		b := Builder{Options: tt.options, Etcd: etcd}
+		var h etcdconf.Handoff
+		b.SkipCorruptCheck(&h)
+		if !slices.Equal(h.Overrides, tt.want) {
+			t.Errorf("%s: got %v, want %v", tt.name, h.Overrides, tt.want)
+		}
 	}
 }
