@@ -16,7 +16,7 @@ import (
 // facts collects what the agent knows, for a message.
 func (a *agent) facts() *diagnosis.Facts {
 	f := &diagnosis.Facts{
-		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, FromInitialCluster: a.Discovery.FromInitialCluster(),
+		Etcd: a.Etcd, EtcdVersion: a.EtcdVersion, VersionTyped: a.VersionTyped, FromInitialCluster: a.Discovery.FromInitialCluster(),
 		Source: a.Discovery.Source, Size: a.Discovery.Size, Pod: a.Discovery.Pod, Dry: !a.listens, Commands: a.Commands,
 		Hostname: a.Discovery.OwnHostname(), SelfName: a.list.selfName,
 		Without: a.Without, RequireMark: a.RequireMark, ReplaceAfter: a.ReplaceAfter,

@@ -28,6 +28,7 @@ import (
 type Facts struct {
 	Etcd         *etcdconf.Config
 	EtcdVersion  string // "" if unknown
+	VersionTyped bool   // EtcdVersion is a number in --etcd-version.
 	Source       string // of discovery
 	Size         int
 	Hostname     string // "" if unknown

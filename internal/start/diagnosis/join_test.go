@@ -58,3 +58,16 @@ func TestRefusalAfterRemoval(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// A typed version may have been forgotten at an upgrade, so installing another etcd may not help.
+func TestVersionMismatchNamesATypedFlag(t *testing.T) {
+	for _, kind := range []join.Kind{join.EtcdTooOld, join.LastOfMinor} {
+		for _, typed := range []bool{false, true} {
+			f := joiningFacts(t, join.Cause{Kind: kind})
+			f.VersionTyped = typed
+			if text := f.versionMismatch().Text(); strings.Contains(text, "--etcd-version") != typed {
+				t.Errorf("typed is %t: %s", typed, text)
+			}
+		}
+	}
+}
