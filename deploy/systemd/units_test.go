@@ -129,7 +129,7 @@ func TestPromotionStartsBeforeEtcdIsReady(t *testing.T) {
 		if units, ok := strings.CutPrefix(line, "After="); ok && slices.Contains(strings.Fields(units), "etcd.service") {
 			t.Errorf("%s waits until etcd is ready", line)
 		}
-		if command, ok := strings.CutPrefix(line, "ExecStart=/bin/sh -c "); ok {
+		if command, ok := strings.CutPrefix(line, "ExecStart=+/bin/sh -c "); ok {
 			script = strings.Trim(command, "'")
 		}
 	}

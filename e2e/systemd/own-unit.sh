@@ -144,6 +144,12 @@ own_unit() {
 	until_ok 30 "the promotion after a repeated start" own_promotion_done 43
 	on 43 sed -i '/^Restart=/,$d' "/$own_dropin"
 
+	on 41 sh -ec 'install -D -m 0644 /usr/share/etcdinit/hosts/root.conf /etc/systemd/system/etcdinit-.service.d/root.conf
+		systemctl daemon-reload; systemctl restart etcd'
+	until_ok 30 "the promotion with root.conf" own_promotion_done 41
+	! on 41 systemctl show etcdinit-promote etcdinit-snapshot etcdinit-defrag -p EnvironmentFiles | grep /run/ || fail "root loads a file of etcd's user"
+	step "a plain unit: the promotion also runs after a failed start, and with root.conf"
+
 	flags="--data-dir /var/lib/etcd/default --discovery-srv example.org --listen-peer-urls https://0.0.0.0:2380"
 	flags+=" --listen-client-urls http://0.0.0.0:2379 --peer-cert-file /etc/etcd/peer.crt --peer-key-file /etc/etcd/peer.key"
 	flags+=" --peer-trusted-ca-file /etc/etcd/ca.crt --peer-client-cert-auth --listen-metrics-urls http://0.0.0.0:2381"
