@@ -54,7 +54,7 @@ func Replace(path string, data []byte, mode os.FileMode, owner *Owner) error {
 		err = f.Chmod(mode)
 	}
 	if err == nil && owner != nil {
-		err = giveTo(f, *owner)
+		err = GiveTo(f, *owner)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -68,9 +68,9 @@ func Replace(path string, data []byte, mode os.FileMode, owner *Owner) error {
 	return nil
 }
 
-// giveTo changes a file's owner only if that differs, because a unit's SystemCallFilter= may kill a
+// GiveTo changes a file's owner only if that differs, because a unit's SystemCallFilter= may kill a
 // process that calls chown.
-func giveTo(f *os.File, owner Owner) error {
+func GiveTo(f *os.File, owner Owner) error {
 	uid, gid, known := fsaccess.OwnerOf(f.Name())
 	if known && uid == owner.UID && gid == owner.GID {
 		return nil

@@ -5,6 +5,8 @@ package snapstore
 import (
 	"os"
 	"syscall"
+
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
 )
 
 // giveToOwnerOf makes the owner of dir the owner of a file that root has created in it, so that the
@@ -12,7 +14,8 @@ import (
 func giveToOwnerOf(dir string, f *os.File) {
 	if info, err := os.Stat(dir); err == nil && os.Geteuid() == 0 {
 		if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-			_ = f.Chown(int(owner.Uid), int(owner.Gid)) // some network file systems choose the owner themselves
+			// Some network file systems choose the owner themselves.
+			_ = atomicfile.GiveTo(f, atomicfile.Owner{UID: int(owner.Uid), GID: int(owner.Gid)})
 		}
 	}
 }
