@@ -193,11 +193,15 @@ func (c *Config) checkTLS() {
 			}
 			if side.flag == "listen-peer-urls" && plain(u) && side.tls.Enabled() {
 				cause := invalidf("%s: %q is http, so etcd would ignore the certificate", c.place(side.flag), u)
-				c.Objections.Add(Tolerated, withHint(cause, "make it https", c.tlsPlace()+" configures TLS for peers"))
+				c.Objections.Add(Tolerated, withHint(cause, peerHTTPSHint, c.tlsPlace()+" configures TLS for peers"))
 			}
 		}
 	}
 }
+
+// peerHTTPSHint also fits a member with data, whose peers keep connecting to its stored URL.
+const peerHTTPSHint = "make it https; in a running http cluster, first give all members certificates, " +
+	"and change this member's URL with etcdctl member update"
 
 // tlsPlace is the setting that makes the peers use https.
 func (c *Config) tlsPlace() string {
@@ -215,8 +219,8 @@ func (c *Config) checkAdvertisedScheme() error {
 				fmt.Sprintf("use http, or set %s and %s", c.called("peer-cert-file"), c.called("peer-key-file")),
 				"without TLS, discovery-srv looks up _etcd-server")
 		case plain(u) && c.PeerTLS.Enabled():
-			return withHint(invalidf("%s: %q is http, but the peers use https", c.place("initial-advertise-peer-urls"), u),
-				"make it https", c.tlsPlace()+" configures TLS for peers", "with TLS, discovery-srv looks up _etcd-server-ssl")
+			return withHint(invalidf("%s: %q is http, but peer TLS is configured", c.place("initial-advertise-peer-urls"), u),
+				peerHTTPSHint, c.tlsPlace()+" configures TLS for peers", "with TLS, discovery-srv looks up _etcd-server-ssl")
 		}
 	}
 	if len(c.ListenClientURLs) == 0 || slices.ContainsFunc(c.ListenClientURLs, func(u string) bool { return !secure(u) }) {

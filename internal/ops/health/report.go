@@ -209,7 +209,7 @@ func (s *survey) quorumHints() []string {
 		return []string{"if the voter that never started was added by mistake, see etcdinit rescue --as-member " + voters[i].ID.String()}
 	}
 	return []string{
-		"start etcd on the voters that do not answer at any port", s.crashHint(),
+		"start etcd on the voters that do not answer", s.crashHint(),
 		"if most disks are lost for good, stop etcd on every node and run etcdinit rescue --rebirth --dry-run on all of them",
 	}
 }

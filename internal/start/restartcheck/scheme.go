@@ -48,13 +48,14 @@ func onlySchemeDiffers(c seed.Comparison) bool {
 
 // schemeUpdate returns the URLs to which the running cluster can safely update this member, or nil. With any
 // difference beside the scheme, the disk may be a copy or another node's, and an update would cut off the real member.
+// Many releases of etcd mishandle the update of a learner, see etcdclient.Client.Touch.
 func (n Node) schemeUpdate(c seed.Comparison, running []barrier.PeerView) []string {
 	if !onlySchemeDiffers(c) {
 		return nil
 	}
 	for _, p := range running {
 		entry, _ := n.ownEntryAt(p)
-		if p.Member.ID == entry.ID || !hosturl.Same(entry.PeerURLs, c.StoredSelf.PeerURLs) {
+		if entry.Learner || p.Member.ID == entry.ID || !hosturl.Same(entry.PeerURLs, c.StoredSelf.PeerURLs) {
 			return nil
 		}
 	}

@@ -34,6 +34,7 @@ func TestSwitchToTLS(t *testing.T) {
 		discovered   string // this node's entry; m1 if it is empty
 		listedAt     string // the host at which a running member lists m1
 		originalRuns bool
+		learner      bool
 		reason       exit.Reason
 		want, never  string
 	}{
@@ -43,6 +44,7 @@ func TestSwitchToTLS(t *testing.T) {
 		{name: "both listeners", listen: "https://0.0.0.0:2480 " + plain, want: update},
 		{name: "an http listener on another machine", listen: plain, discovered: "m4", reason: exit.ReasonForeignData, never: "member update"},
 		{name: "only the scheme differs", listen: secure, listedAt: "m1", reason: exit.ReasonPeerScheme, want: update},
+		{name: "a learner", listen: secure, listedAt: "m1", learner: true, reason: exit.ReasonPeerScheme, never: update},
 		{name: "nobody runs", listen: secure, reason: exit.ReasonPeerScheme, never: update},
 		{name: "the host differs too", listen: secure, discovered: "m1=new", listedAt: "m1", reason: exit.ReasonPeerScheme, never: "--peer-urls"},
 		{name: "the member has moved away", listen: secure, listedAt: "new", reason: exit.ReasonPeerScheme, never: update},
@@ -54,7 +56,7 @@ func TestSwitchToTLS(t *testing.T) {
 			n.Etcd.ListenPeerURLs = strings.Fields(tt.listen)
 			l := Lookup{Found: overTLS(peers(cmp.Or(tt.discovered, "m1"), "m2", "m3"))}
 			l.Plan, l.PlanErr = seed.New(l.Found.Spec(n.Dir, n.Etcd))
-			entry := barrier.Member{ID: n.State.MemberID.String(), PeerURLs: urls(tt.listedAt)}
+			entry := barrier.Member{ID: n.State.MemberID.String(), PeerURLs: urls(tt.listedAt), Learner: tt.learner}
 			answer := barrier.ProbeResult{Members: []barrier.Member{entry}}
 			var running []barrier.PeerView
 			if tt.listedAt != "" {
