@@ -6,7 +6,7 @@
 # built from the Dockerfile by a real Docker engine (e2e/docker/images.sh).
 #
 # Needs root, containerd, runc, the CNI plugins, openssl, jq, age, iproute2, for the image dockerd and busybox,
-# and the tools kubernetes, helm, helm-4, etcd-3.4 to etcd-3.6 and seaweedfs (tools/build).
+# and the tools kubernetes, helm, helm-4, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -44,7 +44,7 @@ for minor in 3.5 3.6; do
 		"$dir/images/etcd-$minor.tar" /usr/local/bin/etcd "${programs[@]}"
 done
 # For a StatefulSet of one's own: etcd with a shell, and with /var/run as a link, as in images that are based on Debian.
-for minor in 3.4 3.5 3.6; do
+for minor in 3.5 3.6; do
 	tool=$ETCDINIT_TOOLS_DIR/etcd-$minor
 	"$dir/images/archive" "localhost/debian-layout:$minor" "$dir/images/debian-$minor.tar" /usr/local/bin/etcd \
 		"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$(command -v busybox)=/bin/sh" link:/run=/var/run

@@ -1,4 +1,4 @@
-# Ordered pods without probes run etcd 3.4, which listens on the pod's address. Each value is a separate word.
+# Ordered pods without probes listen on their own addresses. Each value is a separate word.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: etcd}
@@ -7,7 +7,7 @@ spec:
     spec:
       containers:
       - name: etcd
-        image: localhost/debian-layout:3.4
+        image: localhost/debian-layout:3.6
         command:
         - etcd
         - --name
