@@ -100,7 +100,7 @@ func lifeFromSRV(t *testing.T) {
 }
 
 // step makes a change while the client writes. The cluster must keep its quorum and its ID, and no container
-// of the resulting pods may have failed.
+// of a replaced pod may have failed.
 func (c *client) step(t *testing.T, what string, size int, change func()) {
 	t.Helper()
 	var before memberList
@@ -116,7 +116,8 @@ func (c *client) step(t *testing.T, what string, size int, change func()) {
 		}
 	}).keptQuorum(t)
 	for name, p := range pods(t, c.ns) {
-		if p.Metadata.UID == oldPods[name].Metadata.UID {
+		// An additional pod may exit while the cache still denies its name, as the manual says.
+		if old, existed := oldPods[name]; !existed || p.Metadata.UID == old.Metadata.UID {
 			continue
 		}
 		for _, status := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {

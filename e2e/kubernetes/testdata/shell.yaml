@@ -52,7 +52,7 @@ spec:
           capabilities: {drop: [ALL]}
           seccompProfile: {type: RuntimeDefault}
         resources:
-          requests: {memory: 128Mi}
+          requests: {cpu: 50m, memory: 128Mi}
           limits: {memory: 512Mi}
         command:
         - /bin/sh
