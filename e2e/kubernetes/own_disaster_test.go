@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // saveOwn runs the manual's CronJob once, with the reader's values, and looks for the snapshot on its volume.
@@ -52,13 +53,28 @@ func (c *client) recoverOwn(t *testing.T, apply func(patches ...string)) {
 	before := c.voters(t, 3, "", memberList{})
 	// The client pauses while the volumes go, so that the surviving one has every acknowledged write.
 	loseVolume(t, c.ns, "etcd-0", "etcd-2")
-	c.during(t, c.ns+": the recovery", func() {
+	followManual := func() {
 		values := confirmation(t, restart(""))
 		restart(values.Replace(operations.snippet(t, section, 1)))
-		if after := c.awaitRollout(t, 3); after.Header.ClusterID == before.Header.ClusterID {
-			t.Errorf("the cluster ID is still %x", after.Header.ClusterID)
-		}
-	})
+		allReady(t, c.ns, 3, 4*time.Minute)
+		awaitMinReady(t, c.ns)
+	}
+	if c.Password == "" {
+		c.during(t, c.ns+": the recovery", func() {
+			followManual()
+			c.awaitRollout(t, 3)
+		})
+	} else {
+		// etcd's default token contains a log index, for which the new cluster would wait. So the client restarts.
+		endpoints := c.Endpoints()
+		_ = c.Close()
+		followManual()
+		c.Client = connect(t, c.ns, c.Password, endpoints...).Client
+		c.verify(t)
+	}
+	if after := c.voters(t, 3, "", memberList{}); after.Header.ClusterID == before.Header.ClusterID {
+		t.Errorf("the cluster ID is still %x", after.Header.ClusterID)
+	}
 }
 
 // podSpec is the pod template of the StatefulSet etcd, from which the manual's reader copies settings.
