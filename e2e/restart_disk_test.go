@@ -40,7 +40,7 @@ func TestRestartWithAnotherMinor(t *testing.T) {
 
 	const typed, warning = "--etcd-version=3.4.37", "--etcd-version is 3.4.37"
 	wantEnd(t, h.Run(etcdinit, c.initArgs(typed)...), 0, warning)
-	wantEnd(t, h.Run(etcdinit, "verify", "--config-file", "etcd.yaml", typed), 0, warning)
+	wantEnd(t, h.Run(etcdinit, "verify", "--size=1", "--config-file", "etcd.yaml", typed), 0, warning)
 	wantEnd(t, h.Run(etcdinit, "exec", "--size=1", typed, "--", oldEtcd, "--config-file", "etcd.yaml"), 0, warning)
 	wantEnd(t, h.Run(etcdinit, "exec", "--size=1", "--", oldEtcd, "--config-file", "etcd.yaml"), 20, "install etcd 3.5")
 }
