@@ -277,7 +277,8 @@ func lifeWithShellAndHook(t *testing.T) {
 	before := c.awaitRollout(t, 3)
 
 	c.step(t, "the last run of the hook", 3, func() {
-		prefix := strings.Join(prefixWords(t, "--if-running=replace", "--replace-after=10s"), " ")
+		// Like the default, this wait outlasts the DNS cache, so the voters reach the pod at its first attempt to join.
+		prefix := strings.Join(prefixWords(t, "--if-running=replace", "--replace-after=35s"), " ")
 		etcd := readPodSpec(t, ns).Containers[0]
 		applyPatched(t, ns, edit(t, manifest, "exec etcd", "exec "+prefix+" etcd"), strings.NewReplacer(), []string{
 			prepare,
