@@ -242,7 +242,7 @@ func (c *cluster) step(ctx context.Context, st step) {
 	case freeze:
 		c.node(st.at).signal(syscall.SIGSTOP)
 	case thaw:
-		c.node(st.at).signal(syscall.SIGCONT)
+		c.node(st.at).thaw()
 	case drop:
 		for _, other := range c.named(st.others) {
 			c.node(st.at).Drop(other.Host)
@@ -276,7 +276,7 @@ func (c *cluster) step(ctx context.Context, st step) {
 	case blind:
 		c.look(memberOf(st.at), "", st.others...)
 	case slow:
-		c.node(st.at).slowed(st.d)
+		c.node(st.at).holdAtUnlink()
 	case readd:
 		if err := c.readd(ctx, c.node(st.at)); err != nil {
 			c.found("not up", "%s: it could not be added: %v", st.at, err)

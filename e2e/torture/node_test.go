@@ -30,6 +30,7 @@ type node struct {
 	habits habits
 	rng    *rand.Rand // only used by its loop
 	ext4   *lab.Disk  // the file system at the data directory; nil without power cuts
+	tracer *lab.Proc  // the strace that holds the agent, or nil; only used by the schedule
 
 	mu      sync.Mutex
 	up      bool
@@ -293,7 +294,7 @@ func (n *node) diskID() int {
 }
 
 func (n *node) etcd(ctx context.Context) {
-	args := []string{"--config-file", "run.yaml"}
+	args := []string{"--config-file", n.etcdConfig()}
 	if n.joiner {
 		args = n.c.stockArgs(n.member, "data")
 	}
@@ -560,8 +561,8 @@ func (n *node) attachNow() {
 	n.disk, n.away = n.volume, false
 }
 
-// slowed makes the running agent wait at each unlink.
-func (n *node) slowed(d time.Duration) {
+// holdAtUnlink makes the running agent wait at its next unlink, until thaw.
+func (n *node) holdAtUnlink() {
 	n.mu.Lock()
 	p, etcd := n.proc, n.isEtcd
 	n.mu.Unlock()
@@ -569,6 +570,15 @@ func (n *node) slowed(d time.Duration) {
 		n.c.note("%s: slow: skipped, no agent runs or no strace is here", n.Name)
 		return
 	}
-	n.Start(n.c.Tool("strace"), "-f", "-qq", "-o", "/dev/null", "-e", "trace=unlinkat",
-		"-e", fmt.Sprintf("inject=unlinkat:delay_enter=%d", d.Microseconds()), "-p", strconv.Itoa(p.PID()))
+	n.tracer = n.Start(n.c.Tool("strace"), "-f", "-qq", "-o", "/dev/null", "-e", "trace=unlinkat",
+		"-e", fmt.Sprintf("inject=unlinkat:delay_enter=%d", time.Minute.Microseconds()), "-p", strconv.Itoa(p.PID()))
+}
+
+// thaw lets a process continue that is frozen, or held at an unlink.
+func (n *node) thaw() {
+	if n.tracer != nil {
+		n.tracer.Kill()
+		n.tracer = nil
+	}
+	n.signal(syscall.SIGCONT)
 }

@@ -146,7 +146,20 @@ func (n *node) slowLog(d time.Duration) {
 	})
 }
 
-// slowLogArgs are strace's arguments for that delay. The database's syncs keep their speed. The caller
+// etcdConfig returns the config file for the next etcd. With a slow log, that is a copy without the low
+// snapshot count. Each raft snapshot waits for the log, so the database would seldom get ahead of it.
+func (n *node) etcdConfig() string {
+	n.mu.Lock()
+	delay := n.logDelay
+	n.mu.Unlock()
+	if delay == 0 {
+		return "run.yaml"
+	}
+	n.MustRun("sh", "-c", "grep -v snapshot-count run.yaml >slow.yaml")
+	return "slow.yaml"
+}
+
+// slowLogArgs are strace's arguments for a slow log. The database's syncs keep their speed. The caller
 // has the lock.
 func (n *node) slowLogArgs() []string {
 	args := []string{

@@ -22,7 +22,7 @@ const (
 	stop    op = "stop"    // kill -9, and the loop pauses until the next start
 	kill    op = "kill"    // kill -9 of the running process; the loop continues
 	freeze  op = "freeze"  // SIGSTOP of the running process
-	thaw    op = "thaw"    // SIGCONT
+	thaw    op = "thaw"    // ends freeze and slow
 	drop    op = "drop"    // at hears none of others, but they hear it
 	split   op = "split"   // no connection between others and the rest
 	heal    op = "heal"    // ends drop and split everywhere
@@ -34,7 +34,7 @@ const (
 	move    op = "move"    // for all hosts, the member's record points to at
 	view    op = "view"    // for others, the member's record points to at
 	blind   op = "blind"   // for others, at's member has no address
-	slow    op = "slow"    // from now on at's agent waits this long at each unlink, with which it releases
+	slow    op = "slow"    // at's agent waits for thaw at its next unlink, with which it releases
 	readd   op = "readd"   // removes the member and adds it as a learner
 	grow    op = "grow"    // all members have records
 	kept    op = "kept"    // for the step's time, no process may remove the member
@@ -537,7 +537,7 @@ func (g *generator) frozen() {
 	g.startAll(200*time.Millisecond, append([]string{x}, others...)...)
 	g.await(seeded, 5*time.Second, x)
 	if !g.chance(3) {
-		g.s.steps = append(g.s.steps, step{op: slow, at: x, d: g.between(7*time.Second, 9*time.Second)})
+		g.do(slow, x)
 		g.await(released, 6*time.Second, final)
 	} else {
 		g.await(seeded, 3*time.Second, final)

@@ -124,7 +124,11 @@ func (g *generator) forced() {
 			g.do(stop, h)
 		}
 	}
+	// --force-new-cluster discards the uncommitted end of the log. etcd panics if the old leader's
+	// heartbeat commits those entries before the other members are removed.
+	g.do(split, "", x)
 	g.do(force, x)
+	g.do(heal, "")
 	g.startAll(500*time.Millisecond, others...)
 	g.pause(4*replaceAfter, 5*replaceAfter)
 	g.do(unforce, x)
