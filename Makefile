@@ -27,8 +27,8 @@ test: ## the unit tests
 	$(GO) test ./...
 
 # The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
-GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|Reasons|ResolvedGolden|Scripts|StockWAL
-GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf ./internal/report/exit \
+GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
+GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf \
 	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed
 
 .PHONY: generate
