@@ -2,7 +2,6 @@ package http
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -223,7 +222,7 @@ func (p *provider) client() (*http.Client, error) {
 		}
 	}
 	if p.options.cert != "" {
-		pair, err := p.keyPair()
+		pair, err := smallfile.ReadKeyPair(p.options.cert, p.options.key)
 		if err != nil {
 			return nil, p.error(discovery.Config, "%s: %v", optCert, err)
 		}
@@ -237,15 +236,6 @@ func (p *provider) client() (*http.Client, error) {
 			MaxResponseHeaderBytes: 64 << 10, DisableKeepAlives: true,
 		},
 	}, nil
-}
-
-func (p *provider) keyPair() (tls.Certificate, error) {
-	cert, certErr := smallfile.Read(p.options.cert)
-	key, keyErr := smallfile.Read(p.options.key)
-	if err := cmp.Or(certErr, keyErr); err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
 }
 
 // dial asks the servers of --dns-server, if there are any, like all sources.

@@ -4,6 +4,7 @@ package smallfile
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -53,4 +54,17 @@ func ReadWithin(ctx context.Context, path string, limit int64) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("no answer: %w", context.Cause(ctx))}
 	}
+}
+
+// ReadKeyPair is tls.LoadX509KeyPair for files of at most Limit bytes.
+func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

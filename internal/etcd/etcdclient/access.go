@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"io/fs"
 	"net"
 	"net/http"
 	"slices"
@@ -153,15 +154,10 @@ func (a Access) tlsConfig(addr string) (*tls.Config, error) {
 }
 
 func (a Access) keyPair() (tls.Certificate, error) {
-	cert, err := smallfile.Read(a.CertFile)
-	if err != nil {
-		return tls.Certificate{}, &fileError{a.CertFile, err}
+	pair, err := smallfile.ReadKeyPair(a.CertFile, a.KeyFile)
+	if unreadable, ok := errors.AsType[*fs.PathError](err); ok {
+		return pair, &fileError{unreadable.Path, err}
 	}
-	key, err := smallfile.Read(a.KeyFile)
-	if err != nil {
-		return tls.Certificate{}, &fileError{a.KeyFile, err}
-	}
-	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return pair, &fileError{a.CertFile, err}
 	}

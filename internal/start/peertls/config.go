@@ -138,7 +138,7 @@ func (m *Checker) readFiles() (err error) {
 // serverPair reads the listener's certificate. As in etcd, every handshake reads it again, so a
 // renewed certificate takes effect at once.
 func (t Config) serverPair() (*tls.Certificate, error) {
-	pair, err := readPair(t.CertFile, t.KeyFile)
+	pair, err := smallfile.ReadKeyPair(t.CertFile, t.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("peer certificate %s with key %s: %w", t.CertFile, t.KeyFile, err)
 	}
@@ -150,24 +150,11 @@ func (t Config) clientPair() (*tls.Certificate, error) {
 	if t.ClientCertFile == "" {
 		return t.serverPair()
 	}
-	pair, err := readPair(t.ClientCertFile, t.ClientKeyFile)
+	pair, err := smallfile.ReadKeyPair(t.ClientCertFile, t.ClientKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("peer client certificate %s with key %s: %w", t.ClientCertFile, t.ClientKeyFile, err)
 	}
 	return &pair, nil
-}
-
-// readPair is tls.LoadX509KeyPair with a size limit.
-func readPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := smallfile.Read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := smallfile.Read(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
 }
 
 // info converts the configuration to etcd's own type.
