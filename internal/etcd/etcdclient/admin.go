@@ -1,15 +1,11 @@
 package etcdclient
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -45,18 +41,16 @@ func CannotAsk(m Member, err error) string {
 
 // Quota reads the limit of a member's database from its metrics, in bytes. It is 0 if there is no
 // limit. A status has the quota only from etcd 3.6 on.
-func (c *Client) Quota(ctx context.Context, endpoint string) (quota int64, err error) {
-	err = c.metrics(ctx, endpoint, func(r io.Reader) error {
-		for lines := bufio.NewScanner(r); lines.Scan(); {
-			if text, ok := strings.CutPrefix(lines.Text(), "etcd_server_quota_backend_bytes "); ok {
-				value, err := strconv.ParseFloat(text, 64)
-				quota = max(int64(value), 0)
-				return err
-			}
-		}
-		return errors.New("they contain no quota")
-	})
-	return quota, err
+func (c *Client) Quota(ctx context.Context, endpoint string) (int64, error) {
+	found, err := c.metrics(ctx, endpoint)
+	if err != nil {
+		return 0, err
+	}
+	quota, ok := found.value("etcd_server_quota_backend_bytes")
+	if !ok {
+		return 0, metricsError(endpoint, errors.New("they contain no quota"))
+	}
+	return max(int64(quota), 0), nil
 }
 
 // CertificateExpiry returns when the certificate that is served at an https URL expires. It also
@@ -88,15 +82,10 @@ func (c *Client) Acknowledged(ctx context.Context, endpoint string, member types
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	what := "read the raft status of " + endpoint
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(endpoint, "/")+"/debug/vars", http.NoBody)
+	page, err := c.access.get(ctx, what, strings.TrimSuffix(endpoint, "/")+"/debug/vars")
 	if err != nil {
-		return 0, failure(what, err)
+		return 0, err
 	}
-	resp, err := c.access.roundTrip(req)
-	if err != nil {
-		return 0, failure(what, err)
-	}
-	defer resp.Body.Close()
 	var vars struct {
 		Raft struct {
 			Commit   uint64 `json:"commit"`
@@ -105,7 +94,7 @@ func (c *Client) Acknowledged(ctx context.Context, endpoint string, member types
 			} `json:"progress"`
 		} `json:"raft.status"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, peersLimit)).Decode(&vars); err != nil {
+	if err := json.Unmarshal(page, &vars); err != nil {
 		return 0, failure(what, err)
 	}
 	// A later leader may replace the entries that are not committed.

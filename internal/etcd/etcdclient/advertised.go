@@ -73,7 +73,7 @@ func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
 		IsLearner  bool     `json:"isLearner"`
 	}
 	cluster, err := types.IDFromString(resp.Header.Get("X-Etcd-Cluster-Id"))
-	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, peersLimit)).Decode(&members) != nil {
+	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, pageLimit)).Decode(&members) != nil {
 		return List{}, &Error{Other, what, fmt.Errorf("no member list of an etcd (HTTP %s)", resp.Status)}
 	}
 	list := List{ClusterID: cluster}

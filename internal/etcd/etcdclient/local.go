@@ -1,15 +1,11 @@
 package etcdclient
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
-	"io"
-	"regexp"
+	"maps"
 	"slices"
-
-	"go.etcd.io/etcd/client/pkg/v3/types"
 )
 
 // WithoutLogin returns the access without its password, which etcd cannot check without a quorum.
@@ -24,15 +20,15 @@ func (a Access) WithoutLogin() Access {
 func (a Access) HasLeader(ctx context.Context, endpoint string) (has bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
-	page, err := a.metricsPage(ctx, endpoint)
+	found, err := a.metricsAt(ctx, endpoint)
 	if err != nil {
 		return false, err
 	}
-	match := regexp.MustCompile(`(?m)^etcd_server_has_leader ([01])$`).FindSubmatch(page)
-	if match == nil {
-		return false, &Error{Other, "read the metrics of " + endpoint, errors.New("these are not the metrics of an etcd")}
+	leader, ok := found.value("etcd_server_has_leader")
+	if !ok {
+		return false, metricsError(endpoint, errNotEtcdMetrics)
 	}
-	return string(match[1]) == "1", nil
+	return leader == 1, nil
 }
 
 // LocalMembers returns the members that one endpoint knows. It needs no quorum, also with
@@ -49,13 +45,15 @@ func (a Access) LocalMembers(ctx context.Context, endpoint string) (List, error)
 	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
 	list, err := c.LocalList(ctx)
-	if NeedsUser(err) {
-		err = c.metrics(ctx, endpoint, func(r io.Reader) (err error) {
-			list.Members, err = knownPeers(r)
-			return err
-		})
+	if !NeedsUser(err) {
+		return list, err
 	}
-	return list, err
+	found, err := c.metrics(ctx, endpoint)
+	if err != nil {
+		return list, err
+	}
+	list.Members, err = knownPeers(found)
+	return list, metricsError(endpoint, err)
 }
 
 // knownPeers reads the members from a member's metrics:
@@ -66,28 +64,30 @@ func (a Access) LocalMembers(ctx context.Context, endpoint string) (List, error)
 //
 // The first is exact, but needs etcd 3.6. The second has every other member, reachable or not, from
 // five seconds after the start. It also has those that were removed since, so the list may be too long.
-func knownPeers(r io.Reader) ([]Member, error) {
-	line := regexp.MustCompile(`^etcd_(?:network_known_peers\{Local="[1-9a-f][0-9a-f]*",(Remote)|` +
-		`network_peer_round_trip_time_seconds_count\{(To)|server_id\{(server_id))="([0-9a-f]{1,16})"\} [1-9]`)
-	byLabel := make(map[string][]Member)
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		if match := line.FindStringSubmatch(lines.Text()); match != nil {
-			id, err := types.IDFromString(match[4])
-			if err != nil {
-				return nil, err
-			}
-			label := cmp.Or(match[1:4]...)
-			byLabel[label] = append(byLabel[label], Member{ID: id})
-		}
+func knownPeers(s samples) ([]Member, error) {
+	known, knownErr := membersIn(s, "etcd_network_known_peers", "Remote")
+	probed, probedErr := membersIn(s, "etcd_network_peer_round_trip_time_seconds", "To")
+	self, selfErr := membersIn(s, "etcd_server_id", "server_id")
+	if err := cmp.Or(knownErr, probedErr, selfErr); err != nil {
+		return nil, err
 	}
 	switch {
-	case lines.Err() != nil:
-		return nil, lines.Err()
-	case len(byLabel["Remote"]) > 0:
-		return byLabel["Remote"], nil
-	case len(byLabel["To"]) > 0 && len(byLabel["server_id"]) > 0:
-		return slices.Concat(byLabel["To"], byLabel["server_id"]), nil
+	case len(known) > 0:
+		return known, nil
+	case len(probed) > 0 && len(self) > 0:
+		return slices.Concat(probed, self), nil
 	}
 	return nil, errors.New("they list no members")
+}
+
+// membersIn returns the members for which a metric is above zero.
+func membersIn(s samples, name, label string) ([]Member, error) {
+	values, err := s.byMember(name, label)
+	var members []Member
+	for _, id := range slices.Sorted(maps.Keys(values)) {
+		if values[id] > 0 {
+			members = append(members, Member{ID: id})
+		}
+	}
+	return members, err
 }

@@ -1,7 +1,6 @@
 package etcdclient
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,35 +10,29 @@ import (
 	"strings"
 	"syscall"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
-
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
+// pageLimit is how many bytes of an HTTP response are read.
+const pageLimit = 16 << 20
+
 // metrics reads the metrics of the member at endpoint.
-func (c *Client) metrics(ctx context.Context, endpoint string, read func(io.Reader) error) error {
+func (c *Client) metrics(ctx context.Context, endpoint string) (samples, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
-	page, err := c.access.metricsPage(ctx, endpoint)
+	found, err := c.access.metricsAt(ctx, endpoint)
 	if err != nil && len(c.access.MetricsListeners) > 0 && !errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil {
-		if other, found := c.metricsElsewhere(ctx, endpoint); found {
-			page = other
-			err = nil
+		if other, ok := c.metricsElsewhere(ctx, endpoint); ok {
+			return other, nil
 		}
 	}
-	if err != nil {
-		return err
-	}
-	if err := read(bytes.NewReader(page)); err != nil {
-		return &Error{Other, "read the metrics of " + endpoint, err}
-	}
-	return nil
+	return found, err
 }
 
 // metricsElsewhere is for a member with listen-client-http-urls, whose client URL serves only gRPC.
 // It tries the ports of this node's configuration on that member's hosts. That is a guess, so a page
 // counts only if it has the member's ID.
-func (c *Client) metricsElsewhere(ctx context.Context, endpoint string) (page []byte, found bool) {
+func (c *Client) metricsElsewhere(ctx context.Context, endpoint string) (samples, bool) {
 	status, err := c.reportedStatus(ctx, endpoint)
 	if err != nil {
 		return nil, false
@@ -59,20 +52,28 @@ func (c *Client) metricsElsewhere(ctx context.Context, endpoint string) (page []
 			}
 		}
 	}
-	return firstAnswer(ctx, urls, func(ctx context.Context, url string) ([]byte, bool) {
-		page, err := c.access.metricsPage(ctx, url)
-		return page, err == nil && isPageOf(page, status.MemberID)
+	return firstAnswer(ctx, urls, func(ctx context.Context, url string) (samples, bool) {
+		found, err := c.access.metricsAt(ctx, url)
+		return found, err == nil && found.belongTo(status.MemberID)
 	})
 }
 
-// isPageOf reports whether a page of metrics is from this member.
-func isPageOf(page []byte, id types.ID) bool {
-	return bytes.Contains(page, []byte("\netcd_server_id{server_id=\""+id.String()+"\"} 1\n"))
+// metricsAt reads /metrics of a URL.
+func (a Access) metricsAt(ctx context.Context, url string) (samples, error) {
+	page, err := a.get(ctx, "read the metrics of "+url, strings.TrimSuffix(url, "/")+"/metrics")
+	if err != nil {
+		return nil, err
+	}
+	found, err := parseSamples(page)
+	return found, metricsError(url, err)
 }
 
-// metricsPage returns /metrics of a URL.
-func (a Access) metricsPage(ctx context.Context, url string) ([]byte, error) {
-	return a.get(ctx, "read the metrics of "+url, strings.TrimSuffix(url, "/")+"/metrics")
+// metricsError reports a problem with the contents of a member's metrics. It is nil if err is nil.
+func metricsError(url string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &Error{Other, "read the metrics of " + url, err}
 }
 
 // get returns the body of a page.
@@ -92,7 +93,7 @@ func (a Access) get(ctx context.Context, what, url string) ([]byte, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, &Error{Other, what, fmt.Errorf("HTTP %s", resp.Status)}
 	}
-	page, err := io.ReadAll(io.LimitReader(resp.Body, peersLimit))
+	page, err := io.ReadAll(io.LimitReader(resp.Body, pageLimit))
 	if err != nil {
 		return nil, &Error{Other, what, err}
 	}

@@ -1,20 +1,11 @@
 package etcdclient
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"regexp"
-	"strconv"
-	"strings"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 )
-
-// peersLimit limits how much of a member's metrics is read, in bytes.
-const peersLimit = 16 << 20
 
 // Contact is the traffic between a member and another one on the peer port.
 type Contact struct {
@@ -30,73 +21,48 @@ type Contact struct {
 // Peers reads from the metrics which other members the one at endpoint has been in contact
 // with since it started. A member that is missing has not run since then. It needs no quorum
 // and no user.
-func (c *Client) Peers(ctx context.Context, endpoint string) (peers map[types.ID]Contact, err error) {
-	err = c.metrics(ctx, endpoint, func(r io.Reader) (err error) {
-		peers, err = activePeers(r)
-		return err
-	})
-	return peers, err
+func (c *Client) Peers(ctx context.Context, endpoint string) (map[types.ID]Contact, error) {
+	found, err := c.metrics(ctx, endpoint)
+	if err != nil {
+		return nil, err
+	}
+	peers, err := activePeers(found)
+	return peers, metricsError(endpoint, err)
 }
 
 // Applied reads from the metrics how far the member at endpoint has applied its log:
 // etcd_server_proposals_applied_total. It needs no user, while Status does if authentication
 // is on.
-func (c *Client) Applied(ctx context.Context, endpoint string) (index uint64, err error) {
-	err = c.metrics(ctx, endpoint, func(r io.Reader) error {
-		for lines := bufio.NewScanner(r); lines.Scan(); {
-			if text, ok := strings.CutPrefix(lines.Text(), "etcd_server_proposals_applied_total "); ok {
-				value, err := strconv.ParseFloat(text, 64) // exact up to 2^53
-				index = uint64(value)
-				return err
-			}
-		}
-		return errors.New("these are not the metrics of an etcd")
-	})
-	return index, err
+func (c *Client) Applied(ctx context.Context, endpoint string) (uint64, error) {
+	found, err := c.metrics(ctx, endpoint)
+	if err != nil {
+		return 0, err
+	}
+	index, ok := found.value("etcd_server_proposals_applied_total")
+	if !ok {
+		return 0, metricsError(endpoint, errNotEtcdMetrics)
+	}
+	return uint64(index), nil
 }
 
-// activePeers reads the lines of two metrics in Prometheus' text format:
+// activePeers combines two metrics:
 //
 //	etcd_network_active_peers{Local="8e9e05c52164694d",Remote="91bc3c398fb3c146"} 1
 //	etcd_network_peer_received_bytes_total{From="91bc3c398fb3c146"} 1.0386e+07
-func activePeers(r io.Reader) (map[types.ID]Contact, error) {
-	const active, received = "etcd_network_active_peers{", "etcd_network_peer_received_bytes_total{"
-	line := regexp.MustCompile(`^[a-z_]+\{(?:Local="[0-9a-f]+",Remote|From)="([0-9a-f]+)"\} ([0-9.e+]+)$`)
-	peers := make(map[types.ID]Contact)
-	etcd := false
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		etcd = etcd || strings.HasPrefix(lines.Text(), "etcd_server_has_leader ")
-		isActive := strings.HasPrefix(lines.Text(), active)
-		if !isActive && !strings.HasPrefix(lines.Text(), received) {
-			continue
-		}
-		m := line.FindStringSubmatch(lines.Text())
-		if m == nil {
-			return nil, fmt.Errorf("not in etcd's form: %q", lines.Text())
-		}
-		id, err := types.IDFromString(m[1])
-		value, verr := strconv.ParseFloat(m[2], 64)
-		if err = errors.Join(err, verr); err != nil {
-			return nil, err
-		}
-		if id == 0 { // from an unknown member
-			continue
-		}
-		contact := peers[id]
-		if isActive {
-			contact.Connected = value > 0
-		} else {
-			contact.Received = uint64(value)
-		}
-		peers[id] = contact
+func activePeers(s samples) (map[types.ID]Contact, error) {
+	if _, ok := s.value("etcd_server_has_leader"); !ok {
+		return nil, errNotEtcdMetrics
 	}
-	if err := lines.Err(); err != nil {
+	active, activeErr := s.byMember("etcd_network_active_peers", "Remote")
+	received, receivedErr := s.byMember("etcd_network_peer_received_bytes_total", "From")
+	if err := cmp.Or(activeErr, receivedErr); err != nil {
 		return nil, err
 	}
-	if !etcd {
-		return nil, errors.New("these are not the metrics of an etcd")
+	peers := make(map[types.ID]Contact)
+	for _, values := range []map[types.ID]float64{active, received} {
+		for id := range values {
+			peers[id] = Contact{Connected: active[id] > 0, Received: uint64(received[id])}
+		}
 	}
 	return peers, nil
 }
