@@ -10,6 +10,8 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
 // kind is the type of a value for etcd.
@@ -156,7 +158,7 @@ func readKeys() []key { return append(ownKeys(), refusedKeys()...) }
 
 // variable is the environment variable of a flag.
 func variable(flag string) string {
-	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	return "ETCD_" + flagname.ToVariable(flag)
 }
 
 // use describes what a setting is for, and in which field it is.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -107,7 +108,7 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		if !ours || env[name] == "" || strings.HasPrefix(env[name], "tcp://") { // Kubernetes sets ETCD_…_PORT for Services
 			continue
 		}
-		flag := strings.ToLower(strings.ReplaceAll(given, "_", "-"))
+		flag := flagname.FromVariable(given)
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
 				cause := invalidf("variable %s: etcd 3 does not know it and ignores it", name)

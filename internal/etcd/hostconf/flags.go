@@ -3,6 +3,8 @@ package hostconf
 import (
 	"fmt"
 	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
 // parseFlags reads a command line that has only flags, as those of etcd and of the prefix do. A word
@@ -34,7 +36,7 @@ func (f *File) addEtcdFlags(args []string) error {
 		return err
 	}
 	for _, flag := range flags {
-		f.Variables["ETCD_"+strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))] = flag.Value
+		f.Variables["ETCD_"+flagname.ToVariable(flag.Name)] = flag.Value
 	}
 	return nil
 }
