@@ -84,9 +84,6 @@ func (p *Display) LogLongWaits() { p.logsLongWaits = true }
 // SetRedactor sets the function that removes secrets from a wait, before the first Show.
 func (p *Display) SetRedactor(redact func(string) string) { p.redact = redact }
 
-// Live reports whether the display draws a table.
-func (p *Display) Live() bool { return p.live }
-
 // Show makes w the current wait. A Wait with an empty For ends the wait, like Clear.
 func (p *Display) Show(w Wait) {
 	if w.For == "" {
