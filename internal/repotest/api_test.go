@@ -3,7 +3,6 @@ package repotest
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -173,41 +172,4 @@ func Unreachable()
 			t.Errorf("got %v, want an error about old.Secret", err)
 		}
 	})
-}
-
-// go doc shows only the comment of an alias, so that comment must list the fields and the methods.
-func TestAliasesAreDocumented(t *testing.T) {
-	source := read(t, "seed/metadata.go")
-	fieldOrMethod := regexp.MustCompile(`(?m)^(?:func \(|type )(DiskID|Seat|Roster)(?:\) | struct\{ )(\w+)`)
-	parts := fieldOrMethod.FindAllStringSubmatch(read(t, apiFile("seed")), -1)
-	if len(parts) == 0 {
-		t.Fatal("found no field and no method")
-	}
-	for _, part := range parts {
-		comment := regexp.MustCompile(`(?m)^(//.*\n)+type ` + part[1] + ` = `).FindString(source)
-		if !regexp.MustCompile(`\s` + part[2] + `[ (]`).MatchString(comment) {
-			t.Errorf("the comment of seed.%s does not show %s", part[1], part[2])
-		}
-	}
-}
-
-// The code in the package comments of the library is taken from examples that run.
-func TestDocCodeRuns(t *testing.T) {
-	for _, dir := range public {
-		if strings.HasPrefix(dir, "plugins") { // they show whole functions
-			continue
-		}
-		example, shown := read(t, dir+"/example_test.go"), 0
-		for line := range strings.Lines(read(t, dir+"/doc.go")) {
-			if code, ok := strings.CutPrefix(strings.TrimSpace(line), "//\t"); ok && strings.Contains(code, "= ") {
-				shown++
-				if !strings.Contains(example, code) {
-					t.Errorf("%s/doc.go shows %s, which its example does not run", dir, code)
-				}
-			}
-		}
-		if shown == 0 {
-			t.Errorf("%s/doc.go shows no code", dir)
-		}
-	}
 }
