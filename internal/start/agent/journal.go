@@ -64,7 +64,11 @@ func (j *journal) reportState(s *seed.State) {
 		j.log.Info("files that are not etcd's are left alone", zap.Strings("paths", foreign))
 	}
 	if s.Kind == seed.Empty {
+		movedAside := slices.Concat(seed.NotJoinedDirs(s), seed.SetAsideDirs(s))
 		for _, other := range s.Foreign {
+			if slices.Contains(movedAside, other) {
+				continue
+			}
 			if _, err := os.Stat(filepath.Join(other, "member", "snap", "db")); err == nil {
 				j.warn(s.DataDir + " is empty, and " + other + " has the data of an etcd: check data-dir")
 			}
