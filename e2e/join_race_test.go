@@ -137,7 +137,7 @@ func TestNameLeadsElsewhere(t *testing.T) {
 			}
 			other.RemoveMember(c.idOf(other, lost))
 			before = list(t, other)
-			r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
+			r = lost.WantStatus(40, etcdinit, c.joinArgs("join", "--timeout", "2m")...)
 			wantAll(t, "the line", r.Stderr, "only 0 of 2 voters connected to this node", "not connected", "The learner was removed again")
 			if after := list(t, other); len(after) != len(before) {
 				t.Errorf("the members are %v, were %v", after, before)

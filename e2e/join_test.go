@@ -255,7 +255,7 @@ func TestNotReached(t *testing.T) {
 	if got := list(t, c.hosts[0]); len(got) != 2 {
 		t.Fatalf("members %v: the voter was removed, or is still there", got)
 	}
-	r = lost.WantStatus(40, etcdinit, c.joinArgs("join")...)
+	r = lost.WantStatus(40, etcdinit, c.joinArgs("join", "--timeout", "2m")...)
 	for _, want := range []string{"only 0 of 2 voters connected to this node", "not connected", "The learner was removed again"} {
 		if !strings.Contains(r.Stderr, want) {
 			t.Errorf("the line does not say %q: %s", want, r.Stderr)

@@ -353,7 +353,7 @@ func (w *live) age(since time.Duration) byte {
 	if since == 0 {
 		return 255
 	}
-	return byte(min((w.clock()-since)/time.Second, 30))
+	return byte(min((w.clock()-since)/time.Second, 40))
 }
 
 func (w *live) hashHost(out []byte, i int8) []byte {

@@ -279,7 +279,7 @@ func joiningRows() []Row {
 			cluster(func(r *Running) bool { return r.QuorumConnected && r.CanCopyDatabase }), StepCopy, 0),
 		row(RuleQuorumConnected, "a quorum of them connects here for this ID", "released",
 			cluster(func(r *Running) bool { return r.QuorumConnected }), StepRelease, 0),
-		row(RuleConnectTimedOut, "fewer than a quorum of them have connected here, in ten seconds",
+		row(RuleConnectTimedOut, "fewer than a quorum of them have connected here, in 40 s",
 			"the learner is removed, the seed moved aside",
 			cluster(func(r *Running) bool { return r.ConnectTimedOut }), StepGiveUp, exit.Unusable),
 		row(RuleJoinWait, "fewer than a quorum of them have connected here yet", "wait",

@@ -70,7 +70,7 @@ func (t *Tracker) proveURL(ctx context.Context) {
 	if t.Running.QuorumConnected {
 		t.Listening = now
 	}
-	t.Running.ConnectTimedOut = now-t.Listening >= ContactTime
+	t.Running.ConnectTimedOut = now-t.Listening >= ConnectTimeout
 }
 
 func onlyLoopback(urls []string) bool {

@@ -21,9 +21,11 @@ const (
 	// MinVoters is the size of the smallest cluster in which a voter is replaced. With two voters,
 	// a removal would leave one copy of the data.
 	MinVoters = 3
-	// ContactTime is how long the members have to connect to a new member's peer URL. They
-	// usually do so 20 to 60 ms after it was added.
+	// ContactTime is the time within which members that can reach each other make contact.
 	ContactTime = 10 * time.Second
+	// ConnectTimeout is how long the members have to connect to a new learner. They usually do so
+	// within 60 ms, but the DNS cache of Kubernetes may deny the learner's name for 30 s.
+	ConnectTimeout = 40 * time.Second
 	// recentContact is how old a member's last request to this node may be. An etcd retries
 	// several times a second.
 	recentContact = 5 * time.Second

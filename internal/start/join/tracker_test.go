@@ -462,3 +462,20 @@ func TestLeaderCalls(t *testing.T) {
 		t.Errorf("the leader has called: %+v", says)
 	}
 }
+
+// TestLearnerOutlastsADNSCache checks that a learner waits longer than the 30 s for which the members
+// may get a cached denial of its name.
+func TestLearnerOutlastsADNSCache(t *testing.T) {
+	a, f := lostVoter(t)
+	var waited time.Duration
+	a.in.Clock = func() time.Duration { return time.Hour + waited }
+	a.in.Disk = decision.DiskJoining
+	a.in.State = &seed.State{MemberID: clustertest.LearnerID, ClusterID: f.Listed.ClusterID, Pending: true}
+	f.Listed.Members[2] = etcdclient.Member{ID: clustertest.LearnerID, PeerURLs: a.in.Plan.Self.PeerURLs, IsLearner: true}
+	for waited < time.Minute && !a.poll(t).ConnectTimedOut {
+		waited += time.Second
+	}
+	if waited != 40*time.Second {
+		t.Errorf("the learner waited for %s, want 40s", waited)
+	}
+}
