@@ -43,6 +43,8 @@ another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refus
 		},
 		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
+
+		takesEtcdArguments: true,
 	}
 }
 

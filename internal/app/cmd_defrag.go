@@ -78,6 +78,8 @@ no room, or the alarm stays.`,
 			// etcdctl defrag has this flag.
 			"cluster": "leave out --cluster; etcdinit defrag always takes all members of the cluster",
 		},
+
+		takesEtcdArguments: true,
 	}
 }
 

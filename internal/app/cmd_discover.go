@@ -44,6 +44,8 @@ source or a configuration, it reads this host's, as members does.
 		heading:   headingBoot,
 		hostFiles: settings.UnlessClusterGiven,
 		inherits:  discoverySettings(),
+
+		takesEtcdArguments: true,
 	}
 }
 

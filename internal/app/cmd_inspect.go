@@ -16,13 +16,6 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// dirFlags are the flags that reading a directory needs.
-func dirFlags() []cli.Flag {
-	return slices.DeleteFunc(etcdFlags(), func(f cli.Flag) bool {
-		return !slices.Contains([]string{"config-file", "name", "data-dir", "wal-dir"}, f.Names()[0])
-	})
-}
-
 func (a *app) inspectCommand() command {
 	return command{
 		name:  "inspect",
@@ -33,12 +26,15 @@ data is damaged.
 
    etcdinit inspect --data-dir /var/lib/etcd
    etcdinit inspect --config-file /etc/etcd/etcd.yaml -o json`,
-		flags: append(dirFlags(), outputFlag()),
+		flags: append(etcdFlags(), outputFlag()),
 		run:   a.runInspect,
 
+		mainFlags:     []string{"config-file", "name", "data-dir", "wal-dir", "output"},
 		heading:       headingDisaster,
 		hostFiles:     settings.UnlessConfigured,
 		printsDataDir: true,
+
+		takesEtcdArguments: true,
 	}
 }
 

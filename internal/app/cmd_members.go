@@ -45,6 +45,8 @@ or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cl
 		heading:   headingDaily,
 		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
+
+		takesEtcdArguments: true,
 	}
 }
 

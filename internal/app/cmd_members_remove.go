@@ -65,6 +65,8 @@ credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused
 		},
 		hostFiles: settings.UnlessClusterGiven,
 		inherits:  clusterSettings(),
+
+		takesEtcdArguments: true,
 	}
 }
 

@@ -79,6 +79,8 @@ from the cluster (its disk is unchanged).`,
 		heading:   headingBoot,
 		hostFiles: settings.UnlessConfigured,
 		inherits:  slices.Concat(tlsSettings(), settings.Login(), []string{"endpoints"}),
+
+		takesEtcdArguments: true,
 	}
 }
 

@@ -119,6 +119,8 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 		// A rescue has no quorum, and so cannot log in. Its endpoints must lead to another node, and
 		// those in the host's file often name this one.
 		inherits: slices.Concat(discoverySettings(), tlsSettings(), []string{"old-cluster", "at-least", "require-mark", "owner"}),
+
+		takesEtcdArguments: true,
 	}
 }
 

@@ -77,6 +77,8 @@ damaged database on every member, or a restore would not work (--require-restora
 		inherits: append(clusterSettings(),
 			"compress", "require-restorable", "s3-instance-role", "age-recipient", "age-recipients-file", "age-identity-file"),
 		writesLocation: true,
+
+		takesEtcdArguments: true,
 	}
 }
 

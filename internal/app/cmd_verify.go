@@ -53,6 +53,8 @@ would do if its disk, or all disks, were lost.
 			"bootstrap-quorum", "if-running", "replace-after", "timeout", "feed", "require-mark", "enable-auth", "etcd-version",
 			"restore-snapshot", "restore-allow-empty", "restore-bump-revision", "restore-sha256", "restore-skip-hash-check",
 		}),
+
+		takesEtcdArguments: true,
 	}
 }
 

@@ -31,6 +31,8 @@ Exit statuses: 0 done, 34 no proof before the timeout, 43 no pending seed.`,
 
 		mainFlags: []string{"config-file", "size", "discovery", "timeout", "self-ip", "data-dir", "output"},
 		heading:   headingDisaster,
+
+		takesEtcdArguments: true,
 	}
 }
 

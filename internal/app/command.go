@@ -175,7 +175,8 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		return cmd.run(c)
 	}
 	a.addHelp(built, cmd)
-	if cmd.takesEtcdArguments {
+	// Building these flags for all commands would slow down every start.
+	if cmd.takesEtcdArguments && slices.Contains(a.args, cmd.name) {
 		built.Flags = append(built.Flags, otherEtcdFlags(built.Flags)...)
 	}
 	return built

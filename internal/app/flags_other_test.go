@@ -3,18 +3,19 @@ package app
 import (
 	"bytes"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-func TestInitAcceptsEveryFlagOfEtcd(t *testing.T) {
+func TestCommandsAcceptEveryFlagOfEtcd(t *testing.T) {
 	table, err := os.ReadFile("../etcd/etcdconf/keys.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"etcdinit", "init"}
+	var args []string
 	for line := range strings.Lines(string(table)) {
 		words := strings.Fields(line)
 		name, kind := words[0], words[1]
@@ -26,10 +27,21 @@ func TestInitAcceptsEveryFlagOfEtcd(t *testing.T) {
 			args = append(args, "--"+name, "1", "-"+name+"=1")
 		}
 	}
-	var out bytes.Buffer
-	status := Run(t.Context(), append(args, "--help"), IO{Out: &out, Err: &out})
-	if status != exit.Done || !strings.Contains(out.String(), "USAGE:") {
-		t.Fatalf("status %d:\n%s", status, &out)
+	for name, cmd := range everyCommand(new(app).commands()) {
+		if findFlag(cmd.flags, "config-file") == nil || cmd.wrapsCommand {
+			continue
+		}
+		line := slices.Concat([]string{"etcdinit"}, strings.Fields(name), args)
+		var out bytes.Buffer
+		status := Run(t.Context(), append(line, "--help"), IO{Out: &out, Err: &out})
+		if status != exit.Done || !strings.Contains(out.String(), "USAGE:") {
+			t.Errorf("%s: status %d:\n%s", name, status, &out)
+		}
+		out.Reset()
+		status = Run(t.Context(), append(line, "--snapshot-cuont=1", "--help"), IO{Out: &out, Err: &out})
+		if status != exit.Config || !strings.Contains(out.String(), "did you mean --snapshot-count?") {
+			t.Errorf("%s with a misspelt flag: status %d:\n%s", name, status, &out)
+		}
 	}
 }
 

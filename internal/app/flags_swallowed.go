@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -34,7 +35,8 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 			continue
 		}
 		// Stock etcd starts with such a command line, so its copy must not stop the member.
-		if cmd.takesEtcdArguments && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
+		worksOnMember := cmd.takesEtcdArguments && cmd.hostFiles != settings.UnlessClusterGiven
+		if worksOnMember && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
 		return exit.UsageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
