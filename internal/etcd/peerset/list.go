@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -33,6 +35,11 @@ func (l List) With(members []seed.Member) List {
 		l = append(l, seed.Member{Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	return l
+}
+
+// Except returns the members that have a peer URL, except for the one with the given ID.
+func (l List) Except(id types.ID) List {
+	return slices.DeleteFunc(slices.Clone(l), func(m seed.Member) bool { return m.ID == id || len(m.PeerURLs) == 0 })
 }
 
 // listedPeers returns the members of the List. Names are resolved only for a node that must find itself

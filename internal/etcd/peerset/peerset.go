@@ -57,6 +57,14 @@ type Options struct {
 // etcd's own initial-cluster. This is the mode of the bare prefix, "etcdinit exec -- etcd ...".
 func (o *Options) FromInitialCluster() bool { return o.List != nil }
 
+// GivenSize is the value of --size, or 0 if it is not set.
+func (o *Options) GivenSize() int {
+	if o.SizeGiven {
+		return o.Size
+	}
+	return 0
+}
+
 // Addrs returns this host's addresses on the given interfaces, or on all of them.
 func (o *Options) Addrs(iface string) ([]netip.Addr, error) {
 	if o.LocalAddrs == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/callers"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -22,6 +23,7 @@ const (
 
 // bootstrapState is what stands in the way of a new cluster.
 type bootstrapState struct {
+	callers callers.History
 	// unlistedCaller is an etcd that discovery lacks and that lists this node. It is the zero value if there is none.
 	unlistedCaller barrier.EtcdAnswer
 	// withdrawalProof shows that a pending roster cannot be completed, so that its seed may be withdrawn.

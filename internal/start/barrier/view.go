@@ -154,3 +154,13 @@ func (v *View) HideOtherClusters(own string) {
 		}
 	}
 }
+
+// CountEtcds returns the number of peers at which an etcd answers, including hidden ones.
+func (v *View) CountEtcds() (n int) {
+	for i := range v.Peers {
+		if v.Peers[i].Status.Etcd() || v.Peers[i].HiddenEtcd {
+			n++
+		}
+	}
+	return n
+}

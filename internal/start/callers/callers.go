@@ -1,0 +1,72 @@
+// Package callers keeps track of the etcds that connect to an empty node's peer port. An etcd connects only
+// to its own members, so a caller outside the plan may show that this node's cluster is running.
+package callers
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// ListenTime is how long a node listens for a running cluster before a bootstrap. etcd retries
+	// a peer that refuses connections every 100 ms.
+	ListenTime = 300 * time.Millisecond
+	// ListenAloneTime is how long a list of one listens for a running cluster. It also covers the
+	// first retransmission of a connection attempt that was dropped while the host was down.
+	ListenAloneTime = time.Second
+)
+
+// History has the callers of a whole run, which may open several barriers.
+type History struct {
+	Connected []barrier.Caller
+	Answers   []barrier.EtcdAnswer // the last answers of the callers outside the plan
+	Awaited   bool                 // the members of a running cluster have had ListenAloneTime to connect
+}
+
+// Ask adds the barrier's callers, and asks each etcd outside the plan for its members. The members of the
+// plan are asked by the barrier.
+func (h *History) Ask(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) {
+	for _, c := range b.AllCallers() {
+		same := func(known barrier.Caller) bool {
+			return known.From == c.From && known.To == c.To && known.Cluster == c.Cluster
+		}
+		h.Connected = append(slices.DeleteFunc(h.Connected, same), c)
+	}
+	outside := h.Outside(plan)
+	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
+	defer cancel()
+	answers := make([]barrier.EtcdAnswer, len(outside))
+	var wg sync.WaitGroup
+	for i, c := range outside {
+		if !hosturl.Share(c.PeerURLs, plan.Self.PeerURLs) { // Two members may both advertise localhost.
+			wg.Go(func() { answers[i] = b.AskEtcd(ctx, c.PeerURLs, barrier.Question{}) })
+		}
+	}
+	wg.Wait()
+	h.Answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
+}
+
+// Outside returns the callers that are none of the plan's other members.
+func (h *History) Outside(plan *seed.Plan) []barrier.Caller {
+	return slices.DeleteFunc(slices.Clone(h.Connected), func(c barrier.Caller) bool {
+		return slices.ContainsFunc(plan.Members, func(m seed.Member) bool {
+			return m.ID != plan.MemberID && hosturl.Share(m.PeerURLs, c.PeerURLs)
+		})
+	})
+}
+
+// Await gives running etcds time to connect, and reports whether it was not interrupted. It leaves half
+// of the remaining --timeout for the steps that follow.
+func Await(ctx context.Context, wait time.Duration) bool {
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return wait <= 0 || sleep.For(ctx, wait) == nil
+}
