@@ -28,7 +28,7 @@ func (a *agent) copyDatabase(ctx context.Context) error {
 	reading, moved, end := a.timeLimit.whileProgressing(ctx, 2*dbcopy.StallTime)
 	defer end()
 	donor, err := a.copyFromDonor(reading, moved)
-	a.timeLimit.credit = time.Since(began)
+	a.timeLimit.exempt(time.Since(began))
 	a.OnWait(progress.Wait{})
 	if _, uerr := seed.Unstage(a.Etcd.DataDir, a.Etcd.WALDir); uerr != nil {
 		a.Log.Debug("cannot delete the staged database", zap.Error(uerr))

@@ -116,7 +116,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			}
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 			must(t, a.copyDatabase(ctx))
-			ctx, cancel = a.timeLimit.extended(ctx, cancel, a.Timeout)
+			ctx, cancel = a.timeLimit.extend(ctx, cancel, a.Timeout)
 			defer cancel()
 			must(t, ctx.Err())
 			var names []string

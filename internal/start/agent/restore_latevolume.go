@@ -17,15 +17,11 @@ const (
 	maxBootWait = 5 * time.Minute
 	// bootPause is the pause between two checks of the directory.
 	bootPause = time.Second
-	// bootCredit is how far the deadline is moved ahead of the wait. It outlasts a pause and a round.
-	bootCredit = 30 * time.Second
 )
 
 // bootWait is the state of the wait for a late volume.
 type bootWait struct {
 	blocksRestore bool // this node may not prepare or commit its restore yet
-	// creditedUntil is the time up to which --timeout has been extended. It is zero outside of the wait.
-	creditedUntil time.Time
 }
 
 // bootWaitTime is how long after the machine's boot a volume is still expected.
@@ -44,21 +40,6 @@ func (a *agent) updateBootWait() {
 	}
 	a.restore.boot.blocksRestore = holds
 	a.restore.AwaitVolume(holds, a.barrier)
-}
-
-// timeoutChange returns by how much a decision moves the deadline. The wait is credited in advance, so
-// that no round is cut off, and the unused credit is taken back when it ends.
-func (w *bootWait) timeoutChange(out decision.Outcome, now time.Time) time.Duration {
-	from := w.creditedUntil
-	if from.IsZero() {
-		from = now
-	}
-	if !awaitsVolume(out) {
-		w.creditedUntil = time.Time{}
-		return now.Sub(from)
-	}
-	w.creditedUntil = now.Add(bootCredit)
-	return w.creditedUntil.Sub(from)
 }
 
 func awaitsVolume(out decision.Outcome) bool {

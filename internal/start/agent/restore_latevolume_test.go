@@ -91,15 +91,14 @@ func TestOnlyTheBootWaitExtendsTheTimeout(t *testing.T) {
 	t.Parallel()
 	waits := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleJustBooted}
 	other := decision.Outcome{Step: decision.StepWait, Rule: decision.RuleWaitForPeers}
-	var w bootWait
-	var extension time.Duration
+	var limit timeLimit
 	now := time.Now()
 	for _, out := range []decision.Outcome{other, waits, waits, other, other, waits, other, other} {
-		extension += w.timeoutChange(out, now)
+		limit.exemptVolumeWait(out, now)
 		now = now.Add(time.Second)
 	}
-	if extension != 3*time.Second {
-		t.Errorf("three seconds of the wait extend the timeout by %v", extension)
+	if limit.credit != 3*time.Second {
+		t.Errorf("three seconds of the wait extend the timeout by %v", limit.credit)
 	}
 }
 

@@ -168,7 +168,7 @@ func TestSlowSnapshot(t *testing.T) {
 				return
 			}
 			must(t, err)
-			ctx, cancel = a.timeLimit.extended(ctx, cancel, a.Timeout)
+			ctx, cancel = a.timeLimit.extend(ctx, cancel, a.Timeout)
 			defer cancel()
 			if ctx.Err() != nil {
 				t.Error(context.Cause(ctx))

@@ -7,12 +7,47 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/stall"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
-// timeLimit exempts downloads, the wait for a late volume and a restart's requests from --timeout.
+// timeLimit keeps the run's deadline. The following does not count against --timeout.
+//
+// These move the deadline, through exempt:
+//   - comparing and reading snapshots (stage);
+//   - looking up the snapshots' revision before a join (lookUpRevision);
+//   - copying a member's database (copyDatabase);
+//   - the wait for a late volume (exemptVolumeWait).
+//
+// These leave the deadline as it is, but are not interrupted by it:
+//   - a read that makes progress (whileProgressing);
+//   - the steps that end a run, and those of a restart (outlastsTimeout);
+//   - requests with a short limit of their own, which get the context unlimited: the lookups of a
+//     plan's checks, all requests of a restart and its forecast, and the round after a release.
 type timeLimit struct {
 	unlimited context.Context // the run's context without --timeout
 	credit    time.Duration   // exempt time that is still to be added to the deadline
+	// volumeWaitUntil is the time up to which the wait for a late volume is exempt. It is zero outside of that wait.
+	volumeWaitUntil time.Time
+}
+
+// exempt moves the deadline by d, before the loop's next observation.
+func (l *timeLimit) exempt(d time.Duration) { l.credit += d }
+
+// volumeWaitAdvance is how far the deadline is moved ahead of the wait for a late volume. It outlasts a
+// pause and a round.
+const volumeWaitAdvance = 30 * time.Second
+
+// exemptVolumeWait is called with each decision. The wait for a late volume is exempted in advance, so
+// that no round is cut off, and the unused time is taken back when the wait ends.
+func (l *timeLimit) exemptVolumeWait(out decision.Outcome, now time.Time) {
+	if !l.volumeWaitUntil.IsZero() {
+		l.exempt(now.Sub(l.volumeWaitUntil))
+		l.volumeWaitUntil = time.Time{}
+	}
+	if awaitsVolume(out) {
+		l.exempt(volumeWaitAdvance)
+		l.volumeWaitUntil = now.Add(volumeWaitAdvance)
+	}
 }
 
 // whileProgressing returns a context for reading a snapshot or a member's database. When ctx ends
@@ -31,8 +66,8 @@ func (l *timeLimit) whileProgressing(ctx context.Context, limit time.Duration) (
 	return reading, transfer.Progress, func() { stop(); cancel(nil) }
 }
 
-// extended moves the run's deadline by the credit. timeout is the setting, which the error reports.
-func (l *timeLimit) extended(ctx context.Context, cancel context.CancelFunc, timeout time.Duration) (context.Context, context.CancelFunc) {
+// extend moves the run's deadline by the credit. timeout is the setting, which the error reports.
+func (l *timeLimit) extend(ctx context.Context, cancel context.CancelFunc, timeout time.Duration) (context.Context, context.CancelFunc) {
 	at, limited := ctx.Deadline()
 	if l.credit == 0 || !limited {
 		return ctx, cancel
@@ -41,4 +76,11 @@ func (l *timeLimit) extended(ctx context.Context, cancel context.CancelFunc, tim
 	at = at.Add(l.credit)
 	l.credit = 0
 	return context.WithDeadlineCause(l.unlimited, at, sleep.TimeoutError{After: timeout})
+}
+
+// outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a
+// restart: its lookups have their own limit, and its waits end at once.
+func (a *agent) outlastsTimeout(step decision.Step) bool {
+	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
+	return ends || step == decision.StepAskPeers || (a.isRestart() && step != decision.StepSetAside)
 }
