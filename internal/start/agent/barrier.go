@@ -205,7 +205,7 @@ func (a *agent) barrierConfig() barrier.Config {
 		Start: barrier.Start{
 			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOutNames(), Restore: a.restore.Announced(),
 		},
-		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.answerStillValid, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.revalidateAnswer, Clock: a.clock, Log: a.Log,
 	}
 	if cfg.Dial == nil && a.watcher != nil {
 		cfg.Dial = a.watcher.Addrs.Dial

@@ -374,7 +374,7 @@ func TestPeerIsAnsweredAgainAfterChange(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if a.answerStillValid() {
+	if a.revalidateAnswer() {
 		t.Error("the old state is told of a directory that has changed")
 	}
 	if err := os.Remove(file); err != nil {

@@ -52,7 +52,7 @@ func (a *agent) awaitVolume(out decision.Outcome) error {
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
 	a.join.restartGracePeriod(out)
 	next := time.Now().Add(bootPause)
-	if out.Rule == decision.RuleJustBootedAlone && a.unlistedEtcdConnected(ctx) { // a single member has no barrier that listens
+	if out.Rule == decision.RuleJustBootedAlone && a.listenForUnlistedEtcd(ctx) { // a single member has no barrier that listens
 		return nil
 	}
 	a.awaitChange(ctx, time.Until(next))
