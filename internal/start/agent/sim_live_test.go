@@ -24,8 +24,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// The simulation of a running cluster. The agents and the promotion run their real code, from
-// reading the directory to the last act. Around them are models:
+// The simulation of a running cluster. The decision table, the steps of a join and the promotion are
+// the real code. The loop is the simulation's own, and leaves out discovery, a restart's checks and the
+// mode without a discovery source. Around them are models:
 //
 //	what              | states
 //	------------------|------------------------------------------------------------------

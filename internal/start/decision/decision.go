@@ -148,7 +148,7 @@ func rowOf(rule Rule, disk, peers, out string,
 	return Row{Rule: rule, Step: step, Status: status, disk: disk, peers: peers, outcome: out, when: when, about: about}
 }
 
-// Decide is the whole decision: the first matching row.
+// Decide returns the outcome of the first matching row. The agent may still delay or refuse its step.
 func Decide(in Input) Outcome { return allRows().Decide(&in) }
 
 var allRows = sync.OnceValue(NewTable) //nolint:gochecknoglobals // a table that never changes
