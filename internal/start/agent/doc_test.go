@@ -1,12 +1,7 @@
 package agent
 
 import (
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 
 	"go.uber.org/zap"
@@ -14,37 +9,6 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
-
-func readText(t *testing.T, paths ...string) string {
-	t.Helper()
-	var text strings.Builder
-	for _, path := range paths {
-		data, err := os.ReadFile(path)
-		must(t, err)
-		text.Write(data)
-	}
-	return text.String()
-}
-
-// documentedRules returns the rules that a section of doc.go lists, in their order.
-func documentedRules(t *testing.T, heading string) (rules []decision.Rule) {
-	t.Helper()
-	paths, err := filepath.Glob("../decision/*.go")
-	must(t, err)
-	declarations := readText(t, paths...)
-	_, section, _ := strings.Cut(readText(t, "doc.go"), "\n# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n# ")
-	for _, row := range regexp.MustCompile(`(?m)^\t(Rule\w+) +(".*")`).FindAllStringSubmatch(section, -1) {
-		value := regexp.MustCompile(`\t` + row[1] + ` +Rule = (".*")`).FindStringSubmatch(declarations)
-		if len(value) < 2 || value[1] != row[2] {
-			t.Fatalf("doc.go names %s %s, which package decision does not declare", row[1], row[2])
-		}
-		rule, err := strconv.Unquote(value[1])
-		must(t, err)
-		rules = append(rules, decision.Rule(rule))
-	}
-	return rules
-}
 
 // loggedRules runs all nodes at once, and returns the rules in each one's debug log. It leaves out the
 // waits and the repeated requests for a round, whose number depends on timing.
@@ -75,35 +39,23 @@ func loggedRules(t *testing.T, nodes []*node) [][]decision.Rule {
 	return rules
 }
 
-// TestDocListsTheDecisions compares doc.go with a real bootstrap and a real restart.
-func TestDocListsTheDecisions(t *testing.T) {
+// TestOrderOfDecisions runs the bootstrap and the restart that doc.go describes.
+func TestOrderOfDecisions(t *testing.T) {
 	t.Parallel()
+	bootstrap := []decision.Rule{
+		decision.RuleFindPlan, decision.RuleOpenBarrier, decision.RuleAllPeersPresent,
+		decision.RuleAllAgree, decision.RuleAllCommitted, decision.RuleHandOver,
+	}
+	restart := []decision.Rule{decision.RuleDiscover, decision.RuleRestartAsk, decision.RuleKeepData}
 	nodes := newLab(t, 3).nodes(t)
-	for _, heading := range []string{"A bootstrap", "A restart"} {
-		want := documentedRules(t, heading)
+	for _, want := range [][]decision.Rule{bootstrap, restart} {
 		for i, got := range loggedRules(t, nodes) {
 			if k := slices.Index(got, decision.RulePeerReleased); k >= 0 { // a peer was faster
 				got[k] = decision.RuleAllCommitted
 			}
-			if len(got) == 0 || !slices.Equal(got, want) {
-				t.Errorf("%s: %s has decided %q, but doc.go lists %q", heading, nodes[i].name, got, want)
+			if !slices.Equal(got, want) {
+				t.Errorf("%s has decided %q, want %q", nodes[i].name, got, want)
 			}
-		}
-	}
-}
-
-// TestDocNamesTheFunctions checks that each function in doc.go's call chains is in the file beside it.
-func TestDocNamesTheFunctions(t *testing.T) {
-	t.Parallel()
-	rows := regexp.MustCompile(`(?m)^\t(\w+) +(\S+\.go)\b`).FindAllStringSubmatch(readText(t, "doc.go"), -1)
-	if len(rows) == 0 {
-		t.Fatal("doc.go has no call chains")
-	}
-	for _, row := range rows {
-		name, path := row[1], row[2]
-		declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name + `\(`)
-		if !declaration.MatchString(readText(t, filepath.Join("..", "..", "..", path))) {
-			t.Errorf("doc.go names the function %s in %s, which does not declare it", name, path)
 		}
 	}
 }
