@@ -71,7 +71,8 @@ type Input struct {
 	Cluster Basis
 	// UnlistedCaller is set if an etcd that discovery lacks lists this node's URL.
 	UnlistedCaller bool
-	// UnstartedForASecond is set if NeverStarted has held that long.
+	// UnstartedForASecond is set if NeverStarted has held that long. An etcd that is replaying its log
+	// also shows members as not started, but only briefly.
 	UnstartedForASecond bool
 	// BeganMemberChange is set if this run, or one that was killed, has begun to change the running cluster.
 	BeganMemberChange bool
