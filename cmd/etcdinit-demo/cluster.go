@@ -10,11 +10,13 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
@@ -174,7 +176,7 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 		if s.Ms < 1 {
 			continue // too short for a bar
 		}
-		m.spans = append(m.spans, span{s.Step, s.Start, s.Start.Add(time.Duration(s.Ms * float64(time.Millisecond)))})
+		m.spans = append(m.spans, span{stepLabel(s.Step), s.Start, s.Start.Add(time.Duration(s.Ms * float64(time.Millisecond)))})
 	}
 	return m.startEtcd(ctx, resolved)
 }
@@ -267,6 +269,7 @@ func (c *cluster) show(ctx context.Context, out io.Writer, origin string) error 
 			return err
 		}
 		fmt.Fprintf(out, "Cluster %s: %q %s, read through %s.\n\n", c.members[0].result.ClusterID, value, origin, last.name)
+		slices.SortFunc(list.Members, func(a, b *etcdserverpb.Member) int { return strings.Compare(a.Name, b.Name) })
 		for _, m := range list.Members {
 			fmt.Fprintf(out, "  %-16x  %-8s  %s  %s\n", m.ID, m.Name, strings.Join(m.PeerURLs, ","), strings.Join(m.ClientURLs, ","))
 		}

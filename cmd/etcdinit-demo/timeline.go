@@ -43,3 +43,18 @@ func bar(s span, start time.Time, total time.Duration) string {
 	to := min(max(at(s.end), from+1), width)
 	return strings.Repeat(" ", from) + strings.Repeat("█", to-from) + strings.Repeat(" ", width-to)
 }
+
+// stepLabel is the manual's word for a span. The report keeps its released names.
+func stepLabel(step string) string {
+	switch step {
+	case "rendezvous":
+		return "barrier"
+	case "farewell":
+		return "linger"
+	case "consult":
+		return "poll cluster"
+	case "feed":
+		return "database copy"
+	}
+	return step
+}
