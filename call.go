@@ -14,7 +14,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
-	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
 // call is one call of Init or Promote.
@@ -36,13 +35,10 @@ func newCall(cfg *Config) *call {
 	return c
 }
 
-// readEtcd checks the settings that every call uses, and reads etcd's configuration.
+// readEtcd reads etcd's configuration.
 func (c *call) readEtcd() (*etcdconf.Config, error) {
 	if c.ConfigFile == "" {
 		return nil, exit.Usage(errors.New("no configuration of etcd: Config.ConfigFile is empty"))
-	}
-	if err := setup.CheckTimeout(c.Timeout); err != nil {
-		return nil, exit.Usage(err)
 	}
 	return etcdconf.Read(c.ConfigFile, nil, nil)
 }

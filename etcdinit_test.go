@@ -235,6 +235,17 @@ func TestWrongConfig(t *testing.T) {
 	}
 }
 
+func TestNegativeTimeoutDoesNotStopARestart(t *testing.T) {
+	a := newMembers(t, "a")[0]
+	if _, err := etcdinit.Init(limited(t), a.cfg); err != nil {
+		t.Fatal(err)
+	}
+	a.cfg.Timeout = -time.Second
+	if _, err := etcdinit.Init(limited(t), a.cfg); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestEnvironmentIsIgnored(t *testing.T) {
 	t.Chdir(t.TempDir()) // The path of a socket must be short.
 	systemd, err := net.ListenPacket("unixgram", "notify")

@@ -122,7 +122,7 @@ func (c *call) agentConfig(ctx context.Context) (agent.Config, error) {
 	access := setup.ClientAccess(etcd)
 	cfg := agent.Config{
 		Node: agent.Node{
-			Etcd: etcd, Discovery: peers, Timeout: c.Timeout, Commands: c.commands(access), Log: c.log, OnWait: c.waits.Show,
+			Etcd: etcd, Discovery: peers, Timeout: max(c.Timeout, 0), Commands: c.commands(access), Log: c.log, OnWait: c.waits.Show,
 		},
 		EtcdVersion:  setup.ReadVersion(ctx, c.EtcdVersion, os.Environ(), c.log),
 		RestartCheck: decision.CheckAll,
@@ -131,7 +131,8 @@ func (c *call) agentConfig(ctx context.Context) (agent.Config, error) {
 	}
 	setup.SetAccess(&cfg, &access)
 	joinErr := setup.SetIfRunning(&cfg, string(c.IfRunning), cmp.Or(c.ReplaceAfter, setup.DefaultReplaceAfter))
-	seedingErr := cmp.Or(exit.Usage(joinErr), setup.CheckSize(cfg.Node), setup.CheckReplaceTime(&cfg))
+	valueErr := errors.Join(setup.CheckTimeout(c.Timeout), joinErr)
+	seedingErr := cmp.Or(exit.Usage(valueErr), setup.CheckSize(cfg.Node), setup.CheckReplaceTime(&cfg))
 	cfg.CheckSeeding = func(context.Context) error { return seedingErr }
 	err = setup.CheckLaunch(&cfg, nil, nil)
 	return cfg, err

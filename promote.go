@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/ops/promotion"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
@@ -26,6 +27,9 @@ import (
 func Promote(ctx context.Context, cfg Config) (promoted bool, err error) {
 	c := newCall(&cfg)
 	defer c.waits.Clear()
+	if err := setup.CheckTimeout(c.Timeout); err != nil {
+		return false, c.failure(ctx, exit.Usage(err))
+	}
 	etcd, err := c.readEtcd()
 	if err != nil {
 		return false, c.failure(ctx, err)

@@ -32,7 +32,7 @@ type documentedFlag interface {
 	cli.CategorizableFlag
 }
 
-// lenientFlag is a typed flag that only an empty disk needs. A value that cannot be parsed does not end
+// lenientFlag is a typed flag that a restart can do without. A value that cannot be parsed does not end
 // the command. It is recorded, and the flag keeps its default.
 type lenientFlag struct {
 	documentedFlag

@@ -44,13 +44,9 @@ type startOptions struct {
 
 // flags returns the flags that fill o, except those of etcd.
 func (o *startOptions) flags() []cli.Flag {
-	return slices.Concat(o.discovery.flags(defaultTimeout), o.seedFlags())
-}
-
-// seedFlags are the flags that decide what happens to a data directory.
-func (o *startOptions) seedFlags() []cli.Flag {
 	o.wrong = make(wrongValues)
-	return slices.Concat(o.wrong.lenient(o.emptyDiskFlags()), o.outputFlags())
+	discoveryFlags := o.wrong.lenient(o.discovery.flags(defaultTimeout)) // Only --timeout has a lenient form.
+	return slices.Concat(discoveryFlags, o.wrong.lenient(o.emptyDiskFlags()), o.outputFlags())
 }
 
 func (o *startOptions) emptyDiskFlags() []cli.Flag {
@@ -184,6 +180,10 @@ func (a *app) readEtcdVersion(c *cli.Context, o *startOptions) {
 func (a *app) initConfig(c *cli.Context, o *startOptions, etcd *etcdconf.Config, command []string) (agent.Config, error) {
 	missedRestore := a.settings.MissedRestore
 	etcd.Objections.Add(etcdconf.Tolerated, missedRestore)
+	if err := setup.CheckTimeout(o.discovery.timeout); err != nil {
+		o.wrong["timeout"] = err
+		o.discovery.timeout = defaultTimeout
+	}
 	run := a.invocation(c, o.etcdStart(etcd, command))
 	node, nodeErr := a.readNode(c, &o.nodeOptions, etcd, run.Then)
 	o.addJoinCommands(c, run, &node.Commands)
