@@ -1,8 +1,12 @@
 package app
 
 import (
+	"fmt"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 	"go.uber.org/zap"
@@ -108,7 +112,22 @@ func (a *app) runInit(c *cli.Context, o *startOptions) error {
 	if r.Plan != nil && o.dryRun {
 		text = planText(r) + text
 	}
+	if r.Action == agent.Kept && !o.dryRun && !a.jsonOutput { // A program may depend on the JSON.
+		a.printOrWarn(text)
+		return nil
+	}
 	return a.print(r, text)
+}
+
+// printOrWarn prints a line without which etcd can start.
+func (a *app) printOrWarn(text string) {
+	// Without a handler, a write to a closed pipe would end the process.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
+	if _, err := fmt.Fprintln(a.Out, text); err != nil {
+		a.log.Warn("cannot print the result, but etcd can start", zap.Error(err))
+	}
 }
 
 // planText describes what would be written. The ID of a new cluster depends on disks that are
