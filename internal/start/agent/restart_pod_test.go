@@ -29,7 +29,7 @@ type statefulPod struct {
 // so on. Commas separate several hosts of a member, and "IP" stands for an address of storedClusterRuns.
 func podWithVolume(t *testing.T, owner string, hosts ...string) *statefulPod {
 	t.Helper()
-	n := newLab(t, 3).node(t, "m1")
+	n := newLab(t, len(hosts)).node(t, "m1")
 	n.name = owner
 	n.stock(t, func(i int, m *seed.Member) {
 		m.Name = n.names[i]
@@ -289,6 +289,20 @@ func TestPodListensOnItsPresentAddress(t *testing.T) {
 			if !strings.Contains(string(env), p.addr(p.ip)) {
 				t.Errorf("etcd does not listen on %s:\n%s", p.ip, env)
 			}
+		})
+	}
+}
+
+func withSize(size int) func(*Config) { return func(c *Config) { c.Discovery.Size = size } }
+
+func TestMovedSingleMemberWarns(t *testing.T) {
+	t.Parallel()
+	for _, timing := range []string{"present", "old address", "NXDOMAIN"} {
+		t.Run(timing, func(t *testing.T) {
+			t.Parallel()
+			p := podWithVolume(t, "m1", "m1.etcd.old.svc.k8s.test")
+			recordTimings[timing](p.node)
+			wantWarning(t, p.restart(t, "etcd", withSize(1)).ok(), "member update", "--peer-urls=http://"+p.addr("m1."+serviceName))
 		})
 	}
 }

@@ -275,10 +275,11 @@ func (n *node) vote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, _, err := w.ReadAll(); err != nil {
+	_, stored, _, err := w.ReadAll()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Save(&raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64(7)), Commit: new(uint64(3))}, nil); err != nil {
+	if err := w.Save(&raftpb.HardState{Term: new(uint64(2)), Vote: new(uint64(7)), Commit: stored.Commit}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Close(); err != nil {

@@ -134,6 +134,8 @@ func (b *Builder) advertisedClientURLs(host string, stored []string) []string {
 	if b.Found != nil && b.Found.Self >= 0 && len(b.Found.Peer().ClientURLs) > 0 {
 		return b.Found.Peer().ClientURLs
 	}
+	host = b.clientHost(host)
+	stored = b.withClientHosts(stored)
 	now := b.Etcd.ClientURLsOn(host)
 	if len(stored) > 0 && (len(now) == 0 || b.fitsClientListeners(stored, host)) {
 		return stored

@@ -66,19 +66,21 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		n.Log.Info(movedMessage, zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
 		return isSelf(l.Found)
 	case n.hasOldURL(c, l.Found):
-		warning := exit.Message{
-			Msg: "this member's stored peer URL differs from the discovered one",
-			Details: []string{
-				exit.Detail("stored", strings.Join(c.StoredSelf.PeerURLs, ",")),
-				exit.Detail("discovered", strings.Join(l.Plan.Self.PeerURLs, ",")),
-			},
-			Hints: []string{"when the cluster runs, update the URL: " + n.Facts.UpdateOwnURLs(l.Plan.Self.PeerURLs)},
-		}
-		return isSelf(l.Found, n.withListenerHint(warning, l.Plan.Self.PeerURLs))
+		return isSelf(l.Found, n.oldURLWarning(l.Plan.Self.PeerURLs))
 	case !n.wrongScheme() && n.sharesPodURL(swapScheme(l.Plan.Self.PeerURLs)):
 		return isSelf(l.Found, n.withListenerHint(n.Facts.Renamed(l.Plan.Self.PeerURLs), l.Plan.Self.PeerURLs))
 	}
 	return n.conflict(c, l, running)
+}
+
+// oldURLWarning is the warning for a member that starts with its stored peer URLs, and should get the wanted ones.
+func (n Node) oldURLWarning(wanted []string) exit.Message {
+	warning := exit.Message{
+		Msg:     "this member's stored peer URL differs from the discovered one",
+		Details: []string{exit.Detail("stored", strings.Join(n.storedURLs(), ",")), exit.Detail("discovered", strings.Join(wanted, ","))},
+		Hints:   []string{"when the cluster runs, update the URL: " + n.Facts.UpdateOwnURLs(wanted)},
+	}
+	return n.withListenerHint(warning, wanted)
 }
 
 // WithoutAnswer is the Finding for a lookup that has failed or has not found this node.
@@ -97,6 +99,9 @@ func WithoutAnswer(n Node, l Lookup) Finding {
 		f.Warnings = []exit.Message{FailureWarning("cannot ask discovery", l.Err)}
 	default:
 		n.Log.Info("discovery gave no answer in time; a restart does not need it", zap.String("seen", l.Err.Error()))
+	}
+	if n.singleMemberMoved() {
+		f.Warnings = append(f.Warnings, n.oldURLWarning(n.withPodHost(n.storedURLs(), n.Pod.IsOtherPod)))
 	}
 	return f
 }

@@ -36,6 +36,18 @@ func (n Node) OfOtherPod() bool {
 	return n.Mode != decision.CheckOff && n.hasStoredPeers() && len(n.storedURLs()) > 0 && !anyHost(n.storedURLs(), mayBeOwn)
 }
 
+// singleMemberMoved reports whether the data is that of a cluster of one, from a pod of this name in another
+// namespace. It is false if etcd is configured with that pod's client URL, where a printed command would go.
+func (n Node) singleMemberMoved() bool {
+	single := n.Disk == decision.DiskMemberData && len(n.State.Members) == 1
+	return single && anyHost(n.storedURLs(), n.isNamesake) && !anyHost(n.Etcd.AdvertiseClients, n.Pod.InOtherNamespace)
+}
+
+// isNamesake reports whether host names a pod that has this pod's name in another namespace.
+func (n Node) isNamesake(host string) bool {
+	return n.Pod.IsOtherPod(host) && strings.HasPrefix(hosturl.Canonical(host), n.Pod.Name()+".")
+}
+
 func (n Node) inOtherNamespace(m seed.Member) bool {
 	return anyHost(m.PeerURLs, n.Pod.InOtherNamespace)
 }
@@ -154,7 +166,7 @@ func (c OtherPodCheck) podConflict(running []barrier.PeerView) Finding {
 	self := *c.State.Self
 	wanted := seed.Member{Name: c.Pod.Name(), PeerURLs: c.withPodHost(self.PeerURLs, c.Pod.IsOtherPod)}
 	storedHost := hosturl.Canonical(hosturl.FirstHost(self.PeerURLs))
-	if strings.HasPrefix(storedHost, c.Pod.Name()+".") { // The member need not be named after its pod.
+	if c.isNamesake(storedHost) { // The member need not be named after its pod.
 		wanted.Name = self.Name
 	}
 	comparison := seed.Comparison{StoredSelf: self, Wanted: wanted}
