@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +25,8 @@ import (
 type statefulPod struct {
 	*node
 	hostAliases string
+	// targetDomain is the domain of the SRV targets, if it is not that of this pod.
+	targetDomain string
 }
 
 // podWithVolume returns a pod with the data of the member owner. hosts are the stored hosts of m1, m2 and
@@ -52,7 +56,7 @@ func (p *statefulPod) restart(t *testing.T, srvName string, change ...func(*Conf
 	t.Helper()
 	hostsFile := filepath.Join(t.TempDir(), "hosts")
 	must(t, os.WriteFile(hostsFile, []byte(p.ip+"\tm1."+serviceName+"\tm1\n"+p.hostAliases), 0o644))
-	d := &podDNS{label: "etcd-server", targetDomain: serviceName}
+	d := &podDNS{label: "etcd-server", targetDomain: cmp.Or(p.targetDomain, serviceName)}
 	inPod := func(c *Config) {
 		c.Discovery.HostsFile = hostsFile
 		c.Discovery.Hostname = func() (string, error) { return "m1", nil }
@@ -304,5 +308,66 @@ func TestMovedSingleMemberWarns(t *testing.T) {
 			recordTimings[timing](p.node)
 			wantWarning(t, p.restart(t, "etcd", withSize(1)).ok(), "member update", "--peer-urls=http://"+p.addr("m1."+serviceName))
 		})
+	}
+}
+
+// TestCloneCannotVouchForItself gives a pod the data and the source of another namespace, and a setting that
+// names its entry. Only the address behind the old name tells a clone from a cluster that keeps its old names.
+func TestCloneCannotVouchForItself(t *testing.T) {
+	t.Parallel()
+	const oldService = "etcd.old.svc.k8s.test"
+	settings := map[string]func(*statefulPod, *Config){
+		"--self-name": func(_ *statefulPod, c *Config) { c.Discovery.SelfName = "m1" },
+		"--self-ip":   func(p *statefulPod, c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(p.addrs["m1"]) },
+		"advertised URL": func(p *statefulPod, c *Config) {
+			c.Etcd.AdvertisePeerURLs = []string{"http://" + p.addr("m1."+oldService)}
+		},
+	}
+	for _, tt := range []struct {
+		name, stored, missing    string
+		leadsHere, alias, starts bool
+	}{
+		{name: "a clone", stored: oldService},
+		{name: "a clone with a partial answer", stored: oldService, missing: "m3"},
+		{name: "a clone with shorter names", stored: "etcd.old.svc"},
+		{name: "a clone with shorter names and a partial answer", stored: "etcd.old.svc", missing: "m3"},
+		{name: "old names", stored: oldService, leadsHere: true, starts: true},
+		{name: "old names with a partial answer", stored: oldService, missing: "m3", leadsHere: true, starts: true},
+		{name: "shorter old names", stored: "etcd.old.svc", leadsHere: true, starts: true},
+		{name: "old names behind NAT, with hostAliases", stored: oldService, alias: true, starts: true},
+	} {
+		for setting, set := range settings {
+			t.Run(tt.name+"/"+setting, func(t *testing.T) {
+				t.Parallel()
+				p := podWithVolume(t, "m1", hostsBelow("."+tt.stored)...)
+				p.targetDomain = oldService
+				if !tt.leadsHere {
+					p.dns("m1", p.lab.ip(9))
+				}
+				if tt.alias {
+					p.hostAliases = p.lab.ip(9) + " m1." + tt.stored
+				}
+				p.hosts = make(map[string]string)
+				for name, ip := range p.addrs {
+					p.hosts[name+"."+tt.stored] = ip
+					p.hosts[name+"."+oldService] = ip
+				}
+				p.forget(tt.missing)
+				p.restart(t, serviceName, func(c *Config) { set(p, c) }).wantStart(tt.starts)
+			})
+		}
+	}
+}
+
+// TestNamedPodAfterMemberUpdate has a cluster that lists the member at its discovered URL, which has no address
+// of this pod. That shows a move only if the URL is outside the old namespace.
+func TestNamedPodAfterMemberUpdate(t *testing.T) {
+	t.Parallel()
+	for domain, starts := range map[string]bool{"prod.svc.k8s.test": true, "peers.old.svc.k8s.test": false} {
+		p := podWithVolume(t, "m1", "m1.etcd.old.svc", "IP", "IP")
+		p.targetDomain = domain
+		p.dns("m1", p.lab.ip(9))
+		p.peerLists(t, func() string { return "m1." + domain })
+		p.restart(t, serviceName, func(c *Config) { c.Discovery.SelfName = "m1" }).wantStart(starts)
 	}
 }

@@ -26,6 +26,9 @@ type Finding struct {
 	// Conflict says, with DiscoveredAsOther, how long to ask again before the Mismatch is final.
 	Conflict Conflict
 	Warnings []exit.Message
+
+	// urlUpdated means that a running member lists this one at the discovered URL.
+	urlUpdated bool
 }
 
 const movedMessage = "this member's peer URL was changed in the running cluster while it was down"
@@ -64,7 +67,9 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 		return isSelf(l.Found, n.Facts.Renamed(l.Plan.Self.PeerURLs))
 	case n.listedAtNewURL(running, l.Plan):
 		n.Log.Info(movedMessage, zap.Strings("peer_urls", l.Plan.Self.PeerURLs))
-		return isSelf(l.Found)
+		f := isSelf(l.Found)
+		f.urlUpdated = true
+		return f
 	case n.hasOldURL(c, l.Found):
 		return isSelf(l.Found, n.oldURLWarning(l.Plan.Self.PeerURLs))
 	case !n.wrongScheme() && n.sharesPodURL(swapScheme(l.Plan.Self.PeerURLs)):

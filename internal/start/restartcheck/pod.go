@@ -88,8 +88,16 @@ type OtherPodCheck struct {
 // WithSource returns the Finding that replaces f, which compares the data only with the answer l.
 func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Finding {
 	conflicts := f.Discovered == decision.DiscoveredAsOther
-	if f.Discovered == decision.DiscoveredSelf || l.HasStoredSelf || (conflicts && c.wrongScheme()) {
+	agrees := f.Discovered == decision.DiscoveredSelf || l.HasStoredSelf
+	switch {
+	case conflicts && c.wrongScheme():
 		return f
+	case f.urlUpdated && !c.Pod.InOtherNamespace(l.Found.Peer().Host):
+		return f
+	case agrees && c.matchCounts(ctx, l.Found.Peers):
+		return f
+	case agrees: // The entry is the original's, so the handoff must not use it.
+		f = Finding{Discovered: decision.DiscoveredNothing}
 	}
 	running := c.runningAt(c.Facts.Plan)
 	switch {
@@ -103,6 +111,27 @@ func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Find
 		f.waitUntilTimeout()
 	}
 	return f
+}
+
+// matchCounts reports whether this node's entry among the peers can vouch for the data. A clone in another
+// namespace has the original's --self-name, --self-ip and advertised URL. The entry must then have this pod's
+// name or address, or the stored host must lead here.
+func (c OtherPodCheck) matchCounts(ctx context.Context, peers []discovery.Peer) bool {
+	if !c.inOtherNamespace(*c.State.Self) {
+		return true
+	}
+	found, err := c.Finder.Match(peers)
+	if err != nil {
+		return false
+	}
+	entry := found.Peer()
+	return c.Pod.IsOwn(entry.Host) || slices.ContainsFunc(entry.Addrs, c.isPodAddr) || c.resolvesToPod(ctx)
+}
+
+// isPodAddr reports whether this pod has an address. Its hosts file lacks those of a second network.
+func (c OtherPodCheck) isPodAddr(addr netip.Addr) bool {
+	local, _ := c.Finder.Addrs("") // After a failure, only the hosts file counts.
+	return slices.Contains(c.Pod.Addrs, addr) || (!addr.IsLoopback() && slices.Contains(local, addr))
 }
 
 // WithoutSource is WithSource for a node that has no answer to wait for. initial-cluster cannot show that
@@ -151,14 +180,16 @@ func (c OtherPodCheck) movedHere(f Finding) Finding {
 // otherwise restart no member while one pod is missing.
 func (c OtherPodCheck) keepsOldNames(ctx context.Context, l Lookup) bool {
 	found, err := c.Finder.Match(withAddrs(ctx, l.SeenPeers, c.Finder.HostAddrs))
-	return err == nil && c.machinesAtStoredURLs(ctx, found, c.Finder.HostAddrs) > len(c.State.Members)/2
+	if err != nil {
+		return false
+	}
+	return c.machinesAtStoredURLs(ctx, found, c.Finder.HostAddrs) > len(c.State.Members)/2 && c.matchCounts(ctx, found.Peers)
 }
 
 // resolvesToPod reports whether a stored host of the member has an address of this pod.
 func (c OtherPodCheck) resolvesToPod(ctx context.Context) bool {
-	isOwn := func(addr netip.Addr) bool { return slices.Contains(c.Pod.Addrs, addr) }
 	hosts := resolveMembers(ctx, []seed.Member{*c.State.Self}, c.Finder.HostAddrs)
-	return anyHost(c.storedURLs(), func(host string) bool { return slices.ContainsFunc(hosts[host], isOwn) })
+	return anyHost(c.storedURLs(), func(host string) bool { return slices.ContainsFunc(hosts[host], c.isPodAddr) })
 }
 
 // podConflict is the conflict that an answer with this pod's name would show.
