@@ -371,3 +371,40 @@ func TestNamedPodAfterMemberUpdate(t *testing.T) {
 		p.restart(t, serviceName, func(c *Config) { c.Discovery.SelfName = "m1" }).wantStart(starts)
 	}
 }
+
+func TestVolumesRestoredIntoAnotherNamespace(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		source, records   string
+		newList, commands bool
+	}{
+		"the new list": {noSource, "present", true, true},
+		"the old list": {noSource, "present", false, false},
+		"SRV":          {"etcd", "present", false, true},
+		"no answer":    {"etcd", "NXDOMAIN", false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := podWithVolume(t, "m1", hostsBelow(".etcd.old.svc.k8s.test")...)
+			members := p.members()
+			for i, m := range members {
+				members[i].PeerURLs = []string{"http://" + p.addr(m.Name+"."+serviceName)}
+			}
+			recordTimings[tt.records](p.node)
+			_, err := p.restart(t, tt.source, func(c *Config) {
+				if tt.newList {
+					c.Discovery.List = peerset.List{}.With(members)
+				}
+			}).end()
+			m := exit.Describe(err)
+			for _, want := range []string{"URLs of all members", "another backup location", "rescue --rebirth"} {
+				if !strings.Contains(m.String(), want) {
+					t.Errorf("no %q in: %s", want, m)
+				}
+			}
+			if strings.Contains(m.String(), "fresh") || (len(m.Commands) > 0) != tt.commands {
+				t.Errorf("wrong advice: %s", m)
+			}
+		})
+	}
+}

@@ -22,6 +22,7 @@ type evidence struct {
 	groups []group            // the findings of a wait, the likeliest first
 
 	stored, wanted seed.Member // this member according to its data, and according to discovery
+	newList        bool        // the settings list the members of this pod's namespace
 
 	path string // a file that cannot be written
 	err  error  // why it cannot
@@ -142,6 +143,8 @@ func (e *evidence) namedLike(m seed.Member) bool {
 func foundByName(e *evidence) bool { return e.SelfName != "" || e.FromInitialCluster }
 
 func foundByAddress(e *evidence) bool { return !foundByName(e) }
+
+func hasNewList(e *evidence) bool { return e.newList }
 
 func clusterRuns(e *evidence) bool { return len(e.peers) > 0 }
 

@@ -11,6 +11,9 @@ import (
 // maxHints is the number of hints in one message.
 const maxHints = 3
 
+// recoveryHint introduces the command for a cluster whose peer URLs have all changed.
+const recoveryHint = "if the old URLs are gone, run this on every node, and then the command that it prints:"
+
 // topic is a problem that has several possible causes.
 type topic int
 
@@ -22,6 +25,7 @@ const (
 	otherMembersData               // the data has another name than this node
 	otherPeerURL                   // the data has this node's name, and another URL
 	allPeerURLs                    // the URLs of all members have changed
+	otherNamespace                 // all members are pods of another namespace
 	unwritableHandoff              // --config-out or --env-file cannot be written
 )
 
@@ -68,7 +72,15 @@ func hintTable() []hintRow {
 
 		{allPeerURLs, always, never, updateInTurnHint},
 		{allPeerURLs, always, storedShortName, freshVolumeHint},
-		{allPeerURLs, always, never, fixed("if the old URLs are gone, run this on every node, and then the command that it prints:")},
+		{allPeerURLs, always, never, fixed(recoveryHint)},
+
+		{otherNamespace, always, never, fixed(
+			"before a recovery, set another backup location, because a recovered copy would prune the original's snapshots")},
+		{otherNamespace, always, never, updateInTurnHint},
+		{otherNamespace, hasNewList, never, fixed(recoveryHint)},
+		{otherNamespace, always, hasNewList, fixed(
+			"if the old URLs are gone, make sure that the member list and the advertised URLs name this namespace, " +
+				"and run etcdinit rescue --rebirth in every pod")},
 
 		{unwritableHandoff, inPod, pathIsWrong, emptyDirHint},
 		{unwritableHandoff, belowRun, anyOf(inPod, pathIsWrong), runtimeDirectoryHint},

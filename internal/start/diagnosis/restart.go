@@ -172,6 +172,18 @@ func (f *Facts) AllMoved(c seed.Comparison) *exit.Error {
 	}
 }
 
+// NamespaceChanged is AllMoved for the volumes of another namespace, which may be the only copies. The command
+// repeats this run's settings, so it is printed only with newList, which means that they name this namespace.
+func (f *Facts) NamespaceChanged(c seed.Comparison, newList bool) *exit.Error {
+	seen := evidence{Facts: f, stored: c.StoredSelf, wanted: c.Wanted, newList: newList}
+	e := f.AllMoved(c)
+	e.Hints = seen.hints(otherNamespace)
+	if !newList {
+		e.Commands = nil
+	}
+	return e
+}
+
 func restartDetails(s *seed.State, r verdict.Result, witnessLabel string) []string {
 	member := s.MemberID.String()
 	if s.Self != nil {

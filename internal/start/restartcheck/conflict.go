@@ -60,7 +60,7 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 
 	f.Mismatch = n.Facts.ForeignData(c, l.Plan, urlsMatchPeerAddrs(c.StoredSelf.PeerURLs, l.Found.Peer()), running)
 	if len(running) == 0 && n.allURLsChanged(l.Plan) {
-		f.Mismatch = n.Facts.AllMoved(c)
+		f.Mismatch = n.allMoved(c, l.Found.Peers)
 	}
 	cause := "discovery names " + c.Wanted.Name + " for this address, but the data belongs to " + c.StoredSelf.Name
 	if c.Wanted.Name == c.StoredSelf.Name {
@@ -74,6 +74,20 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 		f.waitUntilTimeout()
 	}
 	return f
+}
+
+// allMoved is the refusal for a cluster that has new peer URLs and does not run. listed are the peers of the
+// discovery source or of initial-cluster.
+func (n Node) allMoved(c seed.Comparison, listed []discovery.Peer) *exit.Error {
+	if !n.allInOtherNamespace() {
+		return n.Facts.AllMoved(c)
+	}
+	configured := slices.Concat(n.Etcd.AdvertisePeerURLs, n.Etcd.AdvertiseClients)
+	for _, p := range listed {
+		configured = append(configured, p.PeerURLs...)
+	}
+	newList := len(listed) > 0 && !anyHost(configured, n.Pod.InOtherNamespace)
+	return n.Facts.NamespaceChanged(c, newList)
 }
 
 // waitUntilTimeout turns a refusal into a wait that only a correction or --timeout ends.

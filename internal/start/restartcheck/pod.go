@@ -52,6 +52,10 @@ func (n Node) inOtherNamespace(m seed.Member) bool {
 	return anyHost(m.PeerURLs, n.Pod.InOtherNamespace)
 }
 
+func (n Node) allInOtherNamespace() bool {
+	return !slices.ContainsFunc(n.State.Members, func(m seed.Member) bool { return !n.inOtherNamespace(m) })
+}
+
 func anyHost(urls []string, matches func(host string) bool) bool {
 	return slices.ContainsFunc(urls, func(u string) bool { return matches(hosturl.Host(u)) })
 }
@@ -204,6 +208,9 @@ func (c OtherPodCheck) podConflict(running []barrier.PeerView) Finding {
 
 	f := Finding{Discovered: decision.DiscoveredAsOther}
 	f.Mismatch = c.Facts.ForeignData(comparison, c.planOf(wanted), false, running)
+	if len(running) == 0 && wanted.Name == self.Name && c.allInOtherNamespace() {
+		f.Mismatch = c.allMoved(comparison, c.Answer)
+	}
 	f.Conflict.Wait = progress.Wait{For: waitForDNS, Cause: "this pod is " + c.Pod.Host + ", but the data belongs to " + storedHost}
 	return f
 }
