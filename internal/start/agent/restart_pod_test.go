@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -404,6 +405,36 @@ func TestVolumesRestoredIntoAnotherNamespace(t *testing.T) {
 			}
 			if strings.Contains(m.String(), "fresh") || (len(m.Commands) > 0) != tt.commands {
 				t.Errorf("wrong advice: %s", m)
+			}
+		})
+	}
+}
+
+func TestCopyOfASingleMember(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		records string
+		size    int
+	}{
+		"with its own record":           {"present", 1},
+		"with the original's record":    {"old address", 1},
+		"behind the original's Service": {"NXDOMAIN", 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := podWithVolume(t, "m1", "IP")
+			s := p.state(t)
+			original := []listed{{id: s.MemberID.String(), name: "m1", urls: s.Self.PeerURLs, started: true}}
+			p.serve(t, p.lab.ip(11), answeringStreams(http.StatusNotFound, fakeEtcd(s.ClusterID.String(), func() []listed { return original })))
+			recordTimings[tt.records](p.node)
+			_, err := p.restart(t, "etcd", withSize(tt.size)).end()
+			if exit.ReasonOf(err) != exit.ReasonDiskCopied || strings.Contains(err.Error(), "--restart-check=local") != (tt.size == 1) {
+				t.Fatalf("got %v", err)
+			}
+			if tt.size == 1 {
+				p.dns("m1", p.ip)
+				local := func(c *Config) { c.RestartCheck = decision.CheckLocal }
+				wantWarning(t, p.restart(t, "etcd", withSize(1), local).ok(), "member update")
 			}
 		})
 	}

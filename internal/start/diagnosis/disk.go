@@ -262,7 +262,7 @@ func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 	if last.Kind == barrier.Etcd {
 		who = "an etcd of its cluster " + last.ClusterID
 	}
-	return &exit.Error{
+	e := &exit.Error{
 		Reason: exit.ReasonDiskCopied, Msg: s.DataDir + " is a copy of a member that runs on another host",
 		Details: []string{
 			exit.Detail("data of", storedMember(f.State)), exit.Detail("its URL leads to", who+inParentheses(last.Addr)),
@@ -271,4 +271,6 @@ func copiedRefusal(f *Facts, _ decision.Outcome) *exit.Error {
 		Note:  unchanged,
 		Hints: []string{copyHint},
 	}
+	f.adviseSingleCopy(e)
+	return e
 }

@@ -50,7 +50,7 @@ func (f *Facts) Contested(r verdict.Result) exit.Message {
 // runsElsewhere is the refusal for the data of a member that answers from another machine.
 func runsElsewhere(f *Facts, _ decision.Outcome) *exit.Error {
 	r := f.Restart.Result
-	return &exit.Error{
+	e := &exit.Error{
 		Status: exit.Foreign, Reason: exit.ReasonDiskCopied,
 		Msg:     "the member in this data directory is already running on another machine",
 		Details: append(restartDetails(f.State, r, "running at"), exit.Detail("address", r.Witnesses[0].Answer.Addr)),
@@ -61,6 +61,20 @@ func runsElsewhere(f *Facts, _ decision.Outcome) *exit.Error {
 		},
 		Commands: f.aside("copied"),
 	}
+	f.adviseSingleCopy(e)
+	return e
+}
+
+// adviseSingleCopy adds the way to keep the copy of a cluster of one. If more members are configured, the copy
+// would be a second cluster behind their names.
+func (f *Facts) adviseSingleCopy(e *exit.Error) {
+	if len(f.State.Members) != 1 || f.Size > 1 {
+		return
+	}
+	e.Note = "Both would take writes under one cluster ID. " + unchanged
+	e.Hints = slices.Insert(e.Hints, 0,
+		"to run this copy as its own cluster, give it its own URLs and backup location, start it once with --restart-check=local, "+
+			"and store its peer URL with etcdctl member update at the copy's endpoint")
 }
 
 // removedByPeers is the refusal for the data of a member that was removed while it was down.
