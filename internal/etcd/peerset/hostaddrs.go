@@ -33,7 +33,7 @@ func (f *Finder) HostAddrs(ctx context.Context, host string) []netip.Addr {
 		}
 	}
 	if len(addrs) == 0 && (ownName || len(all) > 0) {
-		return f.resolveInDNS(ctx, host)
+		return f.ResolveInDNS(ctx, host)
 	}
 	return addrs
 }
@@ -54,8 +54,8 @@ func resolveInHostsFile(ctx context.Context, network, host string) ([]netip.Addr
 	return (&net.Resolver{PreferGo: true, Dial: noServer}).LookupNetIP(ctx, network, host)
 }
 
-// resolveInDNS looks a name up as the discovery sources do.
-func (f *Finder) resolveInDNS(ctx context.Context, host string) []netip.Addr {
+// ResolveInDNS looks a name up as the discovery sources do, without /etc/hosts.
+func (f *Finder) ResolveInDNS(ctx context.Context, host string) []netip.Addr {
 	env := f.Env()
 	env.Size = 1
 	query := url.Values{"peer": {env.PeerScheme + "://" + hosturl.Join(host, 2380)}}

@@ -141,6 +141,10 @@ func (a *agent) compareAnswer(n restartcheck.Node, lookup restartcheck.Lookup) r
 	if renamed, ok := restartcheck.OnlyHostsRenamed(a.timeLimit.unlimited, n, lookup, a.finder().HostAddrs); ok {
 		return renamed
 	}
+	network := restartcheck.NetworkCheck{Node: n, Finder: a.finder(), ListenSelf: a.Handoff.ListenSelf}
+	if moved, ok := network.OnlyRecordsMoved(a.timeLimit.unlimited, lookup); ok {
+		return moved
+	}
 	// Only the URL differs. The advice for that depends on whether this disk is a copy of a running member.
 	if restartcheck.NeedsPeers(n, lookup) && lookup.Plan.Self.Name == n.State.Self.Name {
 		if stored, err := a.askOrWarn(a.plan, lookup.Found.Peers); err == nil {

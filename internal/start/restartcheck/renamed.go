@@ -41,8 +41,7 @@ func (n Node) machinesAtStoredURLs(ctx context.Context, found peerset.Set, resol
 	reached := make(map[int]bool)
 	for _, m := range n.State.Members {
 		nodes := hosts.nodesOf(m, found.Peers)
-		atThisNode := m.Name == found.Peer().Name || slices.Contains(nodes, found.Self)
-		if m.ID != n.State.MemberID && atThisNode {
+		if m.ID != n.State.MemberID && hosts.hasOwnEntry(m, found) {
 			return 0
 		}
 		if len(nodes) == 1 { // a name with the addresses of several nodes identifies none
@@ -103,6 +102,11 @@ func (h hostAddrs) nodesOf(m seed.Member, peers []discovery.Peer) (nodes []int) 
 		}
 	}
 	return nodes
+}
+
+// hasOwnEntry reports whether a stored member has the name of this node's entry, or leads to that entry.
+func (h hostAddrs) hasOwnEntry(m seed.Member, found peerset.Set) bool {
+	return m.Name == found.Peer().Name || slices.Contains(h.nodesOf(m, found.Peers), found.Self)
 }
 
 // leadsTo reports whether a stored URL has the port and an address of a discovered peer. The scheme does not
