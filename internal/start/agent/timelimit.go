@@ -20,9 +20,10 @@ import (
 //
 // These leave the deadline as it is, but are not interrupted by it:
 //   - a read that makes progress (whileProgressing);
-//   - the steps that end a run, and those of a restart (outlastsTimeout);
+//   - keeping, refusing or revoking the data, and the checks of a restart (outlastsTimeout);
 //   - requests with a short limit of their own, which get the context unlimited: the lookups of a
-//     plan's checks, all requests of a restart and its forecast, and the round after a release.
+//     plan's checks and of the listen address, all requests of a restart and its forecast, and the
+//     round after a release.
 type timeLimit struct {
 	unlimited context.Context // the run's context without --timeout
 	credit    time.Duration   // exempt time that is still to be added to the deadline
