@@ -45,12 +45,14 @@ type Node struct {
 	State *seed.State
 	Disk  decision.Disk
 	Dir   seed.Spec
+	// Plan has the stored members, unless this member was removed.
+	Plan *seed.Plan
 
 	Evidence
 	// Found is the last complete answer of discovery, or nil.
 	Found *peerset.Set
 
-	// Facts words the messages. Its Plan has the stored members, unless this member was removed.
+	// Facts words the messages.
 	Facts *diagnosis.Facts
 	Log   *zap.Logger
 }

@@ -146,7 +146,7 @@ func CompareList(n Node, found peerset.Set) Finding {
 
 // CompareToken warns if the configured token is not the one that the data was made for.
 func CompareToken(n Node) []exit.Message {
-	stored := n.Facts.Plan.Token
+	stored := n.Plan.Token
 	if stored == n.Etcd.Token() {
 		return nil
 	}

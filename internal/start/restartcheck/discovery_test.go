@@ -52,7 +52,7 @@ func member(t *testing.T, stored peerset.Set) Node {
 		Kind: seed.Valid, DataDir: dir.DataDir, ClusterID: plan.ClusterID, MemberID: plan.MemberID, Self: &plan.Self, Members: plan.Members,
 	}
 	return Node{
-		Etcd: etcd, State: state, Disk: decision.DiskMemberData, Dir: dir, Log: zap.NewNop(),
+		Etcd: etcd, State: state, Disk: decision.DiskMemberData, Dir: dir, Plan: plan, Log: zap.NewNop(),
 		Facts: &diagnosis.Facts{Etcd: etcd, State: state, Disk: decision.DiskMemberData, Plan: plan},
 	}
 }

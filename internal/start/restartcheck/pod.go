@@ -103,7 +103,7 @@ func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Find
 	case agrees: // The entry is the original's, so the handoff must not use it.
 		f = Finding{Discovered: decision.DiscoveredNothing}
 	}
-	running := c.runningAt(c.Facts.Plan)
+	running := c.runningAt(c.Plan)
 	switch {
 	case c.listedAtPod(running):
 		return c.movedHere(f)
@@ -141,7 +141,7 @@ func (c OtherPodCheck) isPodAddr(addr netip.Addr) bool {
 // WithoutSource is WithSource for a node that has no answer to wait for. initial-cluster cannot show that
 // the member has moved, because a clone has the same list.
 func (c OtherPodCheck) WithoutSource(ctx context.Context, f Finding) Finding {
-	running := c.runningAt(c.Facts.Plan)
+	running := c.runningAt(c.Plan)
 	switch {
 	case c.listedAtPod(running):
 		return c.movedHere(f)
