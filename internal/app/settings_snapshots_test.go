@@ -39,9 +39,13 @@ func TestSaveOnAHostThatEncrypts(t *testing.T) {
 			"\nETCDINIT_AGE_IDENTITY_FILE=" + filepath.Join(dir, "key.txt") + "\n",
 	})
 	const encrypted, plain = ".db.age (", ".db ("
-	save := func(want string, environ []string, args ...string) string {
+	const unused = "etcdinit.env has a recipient"
+	save := func(want string, environ []string, args ...string) {
 		t.Helper()
-		return runWith(t, dir, environ, exit.Done, want, append([]string{"snapshot", "save"}, args...)...)
+		out := runWith(t, dir, environ, exit.Done, want, append([]string{"snapshot", "save"}, args...)...)
+		if want == encrypted && strings.Contains(out, unused) {
+			t.Errorf("an encrypted snapshot has a warning:\n%s", out)
+		}
 	}
 	given := "--endpoints=" + endpoint
 	save(encrypted, nil, location, given)
@@ -55,8 +59,11 @@ func TestSaveOnAHostThatEncrypts(t *testing.T) {
 	save(encrypted, nil, location, given, callers)
 	runWith(t, dir, nil, exit.Unusable, "key", "snapshot", "status", location)
 
-	if out := save(plain, nil, elsewhere, given); strings.Contains(out, "warn") {
-		t.Errorf("a location that never had an encrypted snapshot:\n%s", out)
+	save(plain, nil, elsewhere, given)
+	save(unused, nil, elsewhere, given)
+	save(unused, nil, elsewhere, "--config-file="+filepath.Join(dir, "etcd.yaml"))
+	if out := runWith(t, t.TempDir(), nil, exit.Done, plain, "snapshot", "save", elsewhere, given); strings.Contains(out, "warn") {
+		t.Errorf("a host without a recipient:\n%s", out)
 	}
 	save("is set but empty", []string{"ETCDINIT_AGE_RECIPIENT=\n"}, elsewhere, given)
 	save(encrypted, nil, elsewhere, given, callers)

@@ -134,6 +134,13 @@ func (r *resolver) hostsRecipients(ctx context.Context, at snapstore.Location, h
 	// The host's locations may be on a mount that hangs, so they are examined only if the answer matters.
 	if !applies && recipients[RecipientVariable]+recipients[RecipientsFileVariable] != "" {
 		applies, err = r.linksToAny(ctx, at, hosts...)
+		if !applies && err == nil && at != (snapstore.Location{}) {
+			r.warn(exit.Message{
+				Msg:   "the snapshot is not encrypted, although " + r.files.envPath() + " has a recipient",
+				Note:  "If you give a configuration or endpoints, that recipient applies only to the host's location.",
+				Hints: []string{"to encrypt it, set --age-recipient or --age-recipients-file"},
+			})
+		}
 	}
 	if !applies {
 		clear(recipients)
