@@ -139,7 +139,8 @@ func unusableFile(err error) error {
 		Hints: []string{"name another file with " + HostConfigVariable + ", or give etcd's flags or --endpoints"},
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		e.Hints = slices.Insert(e.Hints, 0, "run this command as root; a service needs the drop-in /usr/share/etcdinit/hosts/root.conf")
+		e.Hints = slices.Insert(e.Hints, 0, "run this command as root, or as a user who can read that file",
+			"only if etcd runs as root, give a service the drop-in /usr/share/etcdinit/hosts/root.conf")
 	}
 	return e
 }
