@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/envfile"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/report/redact"
@@ -59,6 +60,9 @@ type app struct {
 	dataDir  string
 	walDir   string
 	snapshot string
+
+	// defaultURLAttempts are those of a command that has found no configuration, and so asks etcd's default URL.
+	defaultURLAttempts locate.Attempts
 
 	// misspelt are the misspelt variables that nothing has reported yet.
 	misspelt []settings.UnknownVariable

@@ -28,13 +28,14 @@ type clusterConfig struct {
 	commands fixcmd.Commands
 	timeout  time.Duration
 	progress *progress.Display
+	attempts *locate.Attempts
 }
 
 // search returns a search for the cluster, with the credentials that commands has now.
 func (cfg clusterConfig) search() *locate.Search {
 	target := cfg.target
 	target.Access = cfg.commands.Access
-	return &locate.Search{Target: target, Timeout: cfg.timeout, Progress: cfg.progress}
+	return &locate.Search{Target: target, Timeout: cfg.timeout, Progress: cfg.progress, Attempts: cfg.attempts}
 }
 
 // clusterConfig reads the settings of a command that needs a client connection and nothing else.
@@ -60,6 +61,9 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 	fromSRV := !given && !hasSource && a.lookupEnv(etcdctlSRV) != ""
 	if describesMember(etcd) || (!given && !hasSource && !fromSRV) {
 		cfg.target.Node = etcd
+		if !describesMember(etcd) && etcd.InitialCluster == "" {
+			cfg.attempts = &a.defaultURLAttempts
+		}
 	}
 	cfg.target.PreferTLS, err = a.readEtcdctl(fromSRV || (!given && repeatsEtcdsSRV(a.lookupEnv, etcd)))
 	if err != nil {

@@ -12,6 +12,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 )
 
+const noConfigurationHint = "no configuration of etcd was found, so only localhost was asked; " +
+	"set --config-file to etcd's file or, as etcd's user, to the file of --config-out"
+
 // fail reports an error once: as a log line for machines, or as text for a human. The report and
 // systemd's status line get it too.
 func (a *app) fail(err error, status exit.Status) {
@@ -22,6 +25,9 @@ func (a *app) fail(err error, status exit.Status) {
 	}
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
 		m.Hints = exit.DefaultHints(exit.ReasonOf(err))
+	}
+	if a.defaultURLAttempts.Unanswered() && exit.Refusal(err) != nil {
+		m.Hints = slices.Concat([]string{noConfigurationHint}, m.Hints[:min(len(m.Hints), 2)])
 	}
 	m.Hints = append(a.unitHints(err), m.Hints...)
 	o := outputs.Outcome{

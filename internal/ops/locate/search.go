@@ -20,7 +20,14 @@ type Search struct {
 	Target   Target
 	Timeout  time.Duration // the command's --timeout; 0 means no limit
 	Progress *progress.Display
+	Attempts *Attempts // may be nil
 }
+
+// Attempts records whether a search has reached an etcd.
+type Attempts struct{ made, answered bool }
+
+// Unanswered reports whether there were attempts, and each failed on the connection or on TLS.
+func (a *Attempts) Unanswered() bool { return a.made && !a.answered }
 
 // BriefLimit is how long a command with this timeout lets the cluster answer, if it does not wait for it.
 func BriefLimit(timeout time.Duration) time.Duration {
@@ -43,7 +50,19 @@ func (s *Search) Once(ctx context.Context) (Cluster, error) {
 	if err := s.checkDiscovery(ctx, at); err != nil {
 		return at, err
 	}
-	return at.Find(ctx)
+	return s.find(ctx, at)
+}
+
+// find makes one attempt, and records it.
+func (s *Search) find(ctx context.Context, at Cluster) (Cluster, error) {
+	found, err := at.Find(ctx)
+	if s.Attempts != nil {
+		s.Attempts.made = true
+		if !IsRequestError(err) || etcdclient.NeedsUser(err) {
+			s.Attempts.answered = true
+		}
+	}
+	return found, err
 }
 
 // Wait waits for the cluster until ctx ends, or only briefly for a dry run. delayed is the command's
@@ -114,7 +133,7 @@ func (s *Search) retry(ctx context.Context, start Cluster, limit time.Duration) 
 	defer cancel()
 	loop := retry.Loop{For: "the cluster", Doing: "looking for the cluster", Pause: findPause, OnWait: s.Progress.Show}
 	err := loop.Run(waiting, func() (done bool, err error) {
-		found, err = start.Find(ctx)
+		found, err = s.find(ctx, start)
 		return !IsRequestError(err) || etcdclient.ReasonOf(err) == etcdclient.Denied, err
 	})
 	return found, err
