@@ -98,6 +98,9 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 	}
 	a.progress.Clear()
 	a.warnOfObjections(etcd)
+	if m, ok := etcd.UnusedClientTLS(true); ok {
+		m.Warn(a.log)
+	}
 	return start.Exec(c.Context)
 }
 
