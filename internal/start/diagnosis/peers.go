@@ -270,6 +270,10 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		firewall = "check that no NetworkPolicy or firewall blocks port " + port(p.Member.PeerURLs[0])
 	}
 	switch {
+	case p.Last.Cause == barrier.CauseConnectionCut && strings.HasPrefix(p.Member.PeerURLs[0], "https://"):
+		found.rank = blocked
+		found.hint = "check that this node's peer certificate covers the source address of its connections, " +
+			"because etcd closes them otherwise; a floating address or NAT can change that address"
 	case p.OneWay || p.Contacted:
 		found.rank = blocked
 		found.cause = "connections work only from %s to this node, not back"
