@@ -161,6 +161,7 @@ func TestAccessDenied(t *testing.T) {
 	expired := leaf(func(l *certtest.Leaf) { l.Before, l.After = -2*time.Hour, -time.Hour })
 	good, old := ca.Issue("good", certtest.Loopback()), ca.Issue("old", expired)
 	foreign := certtest.NewAuthority(t, "other").Issue("foreign", certtest.Loopback())
+	early := ca.Issue("early", leaf(func(l *certtest.Leaf) { l.Before, l.After = time.Hour, 2*time.Hour }))
 	handshake := func(server, client peertls.Config) error {
 		a := Access{CertFile: client.CertFile, KeyFile: client.KeyFile, CAFile: ca.Path}
 		return explained(t.Context(), "try", context.DeadlineExceeded, []string{serveTLS(t, server)}, a)
@@ -177,12 +178,26 @@ func TestAccessDenied(t *testing.T) {
 		{handshake(good, old), "this node's client certificate has expired", "renew"},
 		{handshake(good, foreign), "rejects this node's client certificate", "ETCDINIT_CERT"},
 		{handshake(old, good), "a member's certificate has expired", "renew"},
+		{handshake(early, good), "a member's certificate is not valid yet", "clock"},
+		{handshake(good, early), "this node's client certificate is not valid yet", "clock"},
 		{handshake(foreign, good), "does not trust", "ETCDINIT_CACERT"},
 		{handshake(ca.Issue("named", leaf(namesOnly)), good), "not valid for 127.0.0.1", "add that name"},
 	} {
 		m := exit.Describe(AccessDenied([]string{"https://a:2379"}, c.err))
 		if ReasonOf(c.err) != Denied || !strings.Contains(m.Msg, c.cause) || len(m.Msg) > 100 || !strings.Contains(m.Hints[0], c.hint) {
 			t.Errorf("want %q and the hint %q, got:\n%s", c.cause, c.hint, m.Text())
+		}
+		if got := NotValidYet(c.err); got != (c.hint == "clock") {
+			t.Errorf("%s: NotValidYet is %t", c.cause, got)
+		}
+	}
+}
+
+func TestCertificateIsOfferedAsALogin(t *testing.T) {
+	for _, err := range []error{rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrPermissionDenied} {
+		hints := AccessDenied(nil, failure("try", err)).Hints
+		if !strings.Contains(strings.Join(hints, "\n"), "ETCDINIT_CERT and ETCDINIT_KEY") {
+			t.Errorf("%v: the hints are %q", err, hints)
 		}
 	}
 }

@@ -19,6 +19,7 @@ type rejectedError struct {
 	alert    error
 	certFile string            // "" if this node has no certificate
 	cert     *x509.Certificate // nil if it is unknown
+	at       time.Time
 }
 
 func (e *rejectedError) Error() string { return e.alert.Error() }
@@ -30,7 +31,7 @@ func (a Access) withOwnCertificate(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "remote error" {
 		return err
 	}
-	rejected := &rejectedError{alert: err, certFile: a.CertFile}
+	rejected := &rejectedError{alert: err, certFile: a.CertFile, at: time.Now()}
 	if pair, err := a.keyPair(); err == nil {
 		rejected.cert = pair.Leaf
 	}
@@ -41,9 +42,20 @@ func has[E error](err error) bool {
 	return errors.As(err, new(E))
 }
 
-// tlsFailed reports whether err is a TLS failure that retrying does not fix.
+// tlsFailed reports whether err is a TLS failure that an immediate retry does not fix.
 func tlsFailed(err error) bool {
 	return has[*fileError](err) || has[*rejectedError](err) || has[*tls.CertificateVerificationError](err) || has[tls.RecordHeaderError](err)
+}
+
+// NotValidYet reports whether a request failed because a certificate's validity had not begun. That
+// passes with time, or once this node's clock is set.
+func NotValidYet(err error) bool {
+	if e, ok := errors.AsType[*rejectedError](err); ok {
+		return e.cert != nil && e.at.Before(e.cert.NotBefore)
+	}
+	// Go has one reason for both ends of the validity, which may have begun since the request.
+	e, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && e.Reason == x509.Expired && time.Now().Before(e.Cert.NotAfter)
 }
 
 // NeedsUser reports whether a request failed on etcd's authentication, and not on TLS.
@@ -81,17 +93,24 @@ func problem(cause, hint string, details ...string) exit.Message {
 func userProblem(err error) exit.Message {
 	const setUser = "set ETCDINIT_USER=NAME:PASSWORD to a user with the role root"
 	const passwordHint = "give root's password with --password-file FILE (for init and exec: ETCDINIT_PASSWORD_FILE), or set ETCDINIT_USER"
+	const certHint = "with client-cert-auth, you can instead set ETCDINIT_CERT and ETCDINIT_KEY to a client certificate " +
+		"whose common name is a user with the role root"
 	switch known := etcdError(err); {
 	case errors.Is(known, rpctypes.ErrUserEmpty):
-		return problem("authentication is on, but no user is set", passwordHint)
+		return exit.Message{Msg: "authentication is on, but no user is set", Hints: []string{passwordHint, certHint}}
 	case errors.Is(known, rpctypes.ErrAuthFailed):
 		return problem("the cluster rejects the user name or the password",
 			"correct ETCDINIT_USER (NAME:PASSWORD), ETCDINIT_PASSWORD or the password file")
 	case errors.Is(known, rpctypes.ErrUserNotFound):
-		return problem("authentication is on, and the name in this node's client certificate is not an etcd user", passwordHint)
+		return exit.Message{
+			Msg:   "authentication is on, and the name in this node's client certificate is not an etcd user",
+			Hints: []string{passwordHint, certHint},
+		}
 	case errors.Is(known, rpctypes.ErrPermissionDenied):
-		return problem("authentication is on, and this node's etcd user lacks the role root",
-			passwordHint+", or grant that role with etcdctl user grant-role")
+		return exit.Message{
+			Msg:   "authentication is on, and this node's etcd user lacks the role root",
+			Hints: []string{passwordHint + ", or grant that role with etcdctl user grant-role", certHint},
+		}
 	}
 	return exit.Message{
 		Msg:   "the cluster rejects this node's credentials",
@@ -134,7 +153,7 @@ func ownCertificateProblem(e *rejectedError, s settings) exit.Message {
 // validityProblem describes a certificate that is outside its validity period.
 func validityProblem(whose string, cert *x509.Certificate, details ...string) exit.Message {
 	details = append(details, exit.Detail("valid", cert.NotBefore.UTC().Format(time.RFC3339)+" to "+cert.NotAfter.UTC().Format(time.RFC3339)))
-	if time.Now().Before(cert.NotBefore) {
+	if time.Now().Before(cert.NotAfter) {
 		return problem(whose+" is not valid yet", "check this node's clock", details...)
 	}
 	return problem(whose+" has expired", "renew the certificate; etcd reads the new file without a restart", details...)

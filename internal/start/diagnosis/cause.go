@@ -219,6 +219,8 @@ func (f *Facts) failedRequest(err error) exit.Message {
 	switch etcdclient.ReasonOf(err) {
 	case etcdclient.LearnerLimit:
 		return f.blockingLearners()
+	case etcdclient.Denied: // A certificate is not valid yet.
+		return exit.Describe(etcdclient.AccessDenied(f.Join.Endpoints, err))
 	case etcdclient.Unhealthy:
 		m.Msg = "etcd changes its members only after the voters have been connected for five seconds"
 		if len(f.Join.OthersLost) > 0 {

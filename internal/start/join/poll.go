@@ -182,6 +182,9 @@ func (t *Tracker) noteFailure(err error) error {
 		t.blockedSince = t.node.Clock()
 	}
 	switch {
+	case etcdclient.NotValidYet(err):
+		t.Running.Retryable = true
+		t.conn.Close() // A new connection repeats the handshake at once.
 	case e.Reason == etcdclient.Denied:
 		t.Running.AccessDenied = true
 	case e.Retryable():

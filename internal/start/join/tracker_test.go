@@ -1,6 +1,7 @@
 package join
 
 import (
+	"crypto/x509"
 	"errors"
 	"slices"
 	"testing"
@@ -477,5 +478,25 @@ func TestLearnerOutlastsADNSCache(t *testing.T) {
 	}
 	if waited != 40*time.Second {
 		t.Errorf("the learner waited for %s, want 40s", waited)
+	}
+}
+
+func TestJoinWaitsUntilACertificateIsValid(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		begins time.Duration
+		waits  bool
+	}{
+		{"not valid yet", time.Hour, true},
+		{"valid since the request", -time.Second, true},
+		{"expired", -2 * time.Hour, false},
+	} {
+		begin := time.Now().Add(tt.begins)
+		invalid := x509.CertificateInvalidError{Reason: x509.Expired, Cert: &x509.Certificate{NotBefore: begin, NotAfter: begin.Add(time.Hour)}}
+		a, f := lostVoter(t)
+		f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.Denied, Err: invalid}}
+		if got := a.poll(t); got.Retryable != tt.waits || got.AccessDenied == tt.waits {
+			t.Errorf("%s: %+v", tt.name, got)
+		}
 	}
 }
