@@ -48,14 +48,12 @@ func TestRescue(t *testing.T) {
 			if res.Status == 0 {
 				t.Fatal("there is a quorum: the test tests nothing")
 			}
-			out := one.Etcdctl("member", "list", "--consistency=s")
-			if version == "3.5" || !strings.Contains(out, "unstarted") {
-				out = one.Run(c.Tool("etcd-3.6/etcdctl"), "--endpoints", "http://127.0.0.1:2379", "member", "list", "--consistency=s").Stdout
-			}
+			out := one.WantStatus(34, etcdinit, "members", "--config-file", "etcd.yaml").Stdout
 			id := ""
 			for line := range strings.Lines(out) {
-				if strings.Contains(line, "wrong.example.org") {
-					id, _, _ = strings.Cut(line, ",")
+				if before, _, found := strings.Cut(line, "  http://wrong.example.org"); found && id == "" {
+					cells := strings.Fields(before)
+					id = cells[len(cells)-1]
 				}
 			}
 			if id == "" {

@@ -38,7 +38,7 @@ func (a *app) rescueCommand() command {
 	const survivors = "client `URL`s of the members that still run (default: those of the discovered peers)"
 	return command{
 		name:  "rescue",
-		usage: "restore a cluster that lost its quorum: after a wrong member add, or with most disks gone",
+		usage: "recover a lost quorum, after a wrong member add or with most disks gone",
 		description: `--as-member ID is for a member that was added as a voter with a wrong URL, or whose
 machine never started: the cluster now lacks the quorum to remove it. Run it on a node with
 an empty data directory: the node takes that member's place, with a copy of the
@@ -50,7 +50,7 @@ checked and printed first; --dry-run stops there. It takes as long as it needs:
 With authentication it needs a client certificate of the user root, because etcd
 accepts no password without a quorum.
 
-   etcdctl member list                       # the ID of the member that never started
+   etcdinit members   # on a running member: shows the ID of the one that never started
    etcdinit rescue --as-member 8211f1d0f64f3269 --endpoints http://etcd-1.example.org:2379 \
      --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
 
@@ -62,7 +62,8 @@ Old data is moved aside only after all nodes have committed to the new cluster.
 --discovery overrides initial-cluster.
 
    etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --dry-run
-   etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 --old-cluster ID --at-least TERM/ENTRY
+   etcdinit rescue --rebirth --config-file /etc/etcd/etcd.yaml --size 3 \
+     --old-cluster ID --at-least TERM/ENTRY
 
 Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
 an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
@@ -139,7 +140,8 @@ func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
 func (a *app) runAsMember(c *cli.Context, o *rescueOptions) error {
 	id, err := types.IDFromString(o.asMember)
 	if err != nil || id == 0 {
-		return exit.UsageWithHints("rescue needs --rebirth, or --as-member with a member ID", "etcdctl member list shows the IDs")
+		return exit.UsageWithHints("rescue needs --rebirth, or --as-member with a member ID",
+			"etcdinit members shows the IDs, also without a quorum")
 	}
 	etcd, err := a.etcdConfig(c)
 	if err != nil {
