@@ -30,7 +30,8 @@ func (a *app) authEnableCommand() command {
 run it any number of times, and on several nodes at once. It never changes an
 existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
 
-   etcdinit auth enable --config-file /etc/etcd/etcd.yaml --size 3 --password-file /etc/etcd/root-password
+   etcdinit auth enable --config-file /etc/etcd/etcd.yaml --size 3 \
+     --password-file /etc/etcd/root-password
    ETCDINIT_PASSWORD_FILE=/run/secrets/root etcdinit auth enable --endpoints http://etcd-1:2379
 
 Exit statuses: 0 authentication is on, and root has this password; 20 root has

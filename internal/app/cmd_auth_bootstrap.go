@@ -22,13 +22,14 @@ func (a *app) authBootstrapCommand() command {
 	var o authBootstrapOptions
 	return command{
 		name:  "bootstrap",
-		usage: "turn authentication on once, in a cluster that started empty with --enable-auth",
+		usage: "turn authentication on once, in a new cluster with --enable-auth",
 		description: `Run it beside etcd on every member, at every start. If init or exec had --enable-auth
 when it seeded this member of a new, empty cluster, it waits for the quorum and does
 what auth enable does. It notes that in the data directory, so a later run does not
 undo an etcdctl auth disable. For every other member it does nothing.
 
-   etcdinit auth bootstrap --config-file /etc/etcd/etcd.yaml --password-file /etc/etcd/root-password
+   etcdinit auth bootstrap --config-file /etc/etcd/etcd.yaml \
+     --password-file /etc/etcd/root-password
 
 Exit statuses: 0 done, or nothing to do; 20 root exists with another password; 34
 with --check: not done yet; 40 etcd refused.`,

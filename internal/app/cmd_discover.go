@@ -30,7 +30,8 @@ writes nothing. It waits for this node to appear only if --timeout is set. Witho
 source or a configuration, it reads this host's, as members does.
 
    etcdinit discover --discovery-srv example.org --size 3
-   etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' --self-ip 192.0.2.10 -o json`,
+   etcdinit discover --discovery 'static:?peer=a=http://192.0.2.10:2380' \
+     --self-ip 192.0.2.10 -o json`,
 		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), []cli.Flag{
 			outputFlag(),
 			&cli.BoolFlag{

@@ -1,12 +1,16 @@
 package app
 
 import (
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
@@ -26,6 +30,25 @@ func TestInitHelpShowsTheQuickStart(t *testing.T) {
 	for line := range strings.Lines(pagetest.Read(t, "../../README.md").Block("start")) {
 		if !strings.Contains(description, line) {
 			t.Errorf("init --help lacks the README's command %q", line)
+		}
+	}
+}
+
+func TestHelpFits100Columns(t *testing.T) {
+	flagLine := regexp.MustCompile(`^   --\S.*  \S`)
+	names := slices.Collect(maps.Keys(everyCommand(new(app).commands())))
+	for _, name := range append(names, "") {
+		for _, flag := range []string{"--help", "--help-all"} {
+			var help, failure strings.Builder
+			status := Run(t.Context(), strings.Fields("etcdinit "+name+" "+flag), IO{Out: &help, Err: &failure})
+			if status != exit.Done && flag == "--help" { // A group of commands has no --help-all.
+				t.Errorf("%s %s: %s", name, flag, &failure)
+			}
+			for line := range strings.SplitSeq(help.String(), "\n") {
+				if width := utf8.RuneCountInString(line); width > 100 && !flagLine.MatchString(line) {
+					t.Errorf("%s %s has a line of %d columns:\n%s", name, flag, width, line)
+				}
+			}
 		}
 	}
 }
