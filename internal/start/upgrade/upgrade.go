@@ -81,10 +81,19 @@ func v2Keys(e Etcd, s *seed.State) error {
 	}
 }
 
+// upgradeTarget names the releases of a minor to which a cluster can be upgraded. etcd 3.7.0 to 3.7.3 panic
+// on entries that 3.5 has left in the log.
+func upgradeTarget(minor int) string {
+	if minor == 7 {
+		return "3.7.4 or later"
+	}
+	return fmt.Sprintf("3.%d", minor)
+}
+
 func skipped(e Etcd, s *seed.State, data, here int) error {
 	var path []string
 	for minor := data + 1; minor <= here; minor++ {
-		path = append(path, fmt.Sprintf("3.%d", minor))
+		path = append(path, upgradeTarget(minor))
 	}
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonEtcdTooNew,
@@ -160,6 +169,6 @@ func PatchWarning(version, peer, peerVersion string) (exit.Message, bool) {
 	}
 	return exit.Message{
 		Msg:   fmt.Sprintf("%s runs etcd %s, but an upgrade to 3.%d needs %s or later", peer, peerVersion, here, least),
-		Hints: []string{fmt.Sprintf("upgrade the other members to the latest 3.%d release first", least.Minor)},
+		Hints: []string{fmt.Sprintf("upgrade the other members to the latest 3.%d release first, then to %s", least.Minor, upgradeTarget(here))},
 	}, true
 }

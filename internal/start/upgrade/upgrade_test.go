@@ -23,7 +23,7 @@ func TestCheck(t *testing.T) {
 		{name: "a learner in the middle of the log", etcd: "3.7.3", cluster: "3.5.0", learner: true},
 		{name: "3.5 on a restored snapshot of 3.6", etcd: "3.5.35", cluster: "3.5.0", storage: "3.6.0"},
 		{name: "one skipped", etcd: "3.6.16", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6"},
-		{name: "two skipped", etcd: "v3.7", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6, then to 3.7"},
+		{name: "two skipped", etcd: "v3.7", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6, then to 3.7.4 or later"},
 		{name: "lowered", etcd: "3.5.35", cluster: "3.6.0", storage: "3.6.0", reason: "etcd-too-old", says: "downgrade enable 3.5"},
 		{name: "downgrade", etcd: "3.5.35", cluster: "3.5.0", target: "3.5.0"},
 		{name: "downgrade, cluster version not yet stored", etcd: "3.5.35", cluster: "3.6.0", target: "3.5.0"},
@@ -85,5 +85,11 @@ func TestPatchWarning(t *testing.T) {
 		if _, got := PatchWarning(tc.here, "etcd-2", tc.peer); got != tc.want {
 			t.Errorf("PatchWarning(%q, %q) = %v, want %v", tc.here, tc.peer, got, tc.want)
 		}
+	}
+}
+
+func TestPatchWarningNamesTheTarget(t *testing.T) {
+	if m, _ := PatchWarning("3.7.3", "etcd-2", "3.6.10"); !strings.Contains(m.Text(), "3.7.4 or later") {
+		t.Error(m.Text())
 	}
 }
