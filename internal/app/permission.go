@@ -32,7 +32,17 @@ func podPermissionHints(err error, dataDir string) []string {
 		return nil
 	}
 	owner, _, known := fsaccess.OwnerOf(path)
-	if known && owner != 0 && owner != os.Geteuid() {
+	ofAnotherUser := known && owner != 0 && owner != os.Geteuid()
+	reason := exit.ReasonOf(err)
+	// With the snapshots' user, etcd could lose the access to its data and its keys.
+	if ofAnotherUser && (reason == exit.ReasonBackupDenied || reason == exit.ReasonSnapshotUnreadable) {
+		return []string{
+			fmt.Sprintf("give the snapshots and their directory to etcd's user with chown -R; %s belongs to user %d, and this is user %d",
+				path, owner, os.Geteuid()),
+			"unless etcd runs as root, set runAsUser to etcd's user in the job that saves the snapshots",
+		}
+	}
+	if ofAnotherUser {
 		return []string{fmt.Sprintf("run this container as the owner of %s: set runAsUser: %d in its securityContext", path, owner)}
 	}
 	return []string{
