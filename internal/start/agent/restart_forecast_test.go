@@ -4,16 +4,19 @@ import (
 	"context"
 	"net/netip"
 	"net/url"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery/static"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -61,6 +64,31 @@ func TestForecastWithOutdatedVersion(t *testing.T) {
 		c := Config{EtcdVersion: version, VersionTyped: true}
 		if got, cause := c.joinObstacle(state); got != want {
 			t.Errorf("with %s, the obstacle is %v (%s), want %v", version, got, cause, want)
+		}
+	}
+}
+
+func TestForecastWithSharedClientURL(t *testing.T) {
+	t.Parallel()
+	for advertised, want := range map[string]forecast.Action{
+		"http://NAME:2379":                           forecast.Replace,
+		"http://0.0.0.0:2379":                        forecast.Replace,
+		"http://balancer:2379,http://NAME:2379":      forecast.Replace,
+		"http://balancer:2379":                       forecast.Wait,
+		"http://localhost:2379,http://balancer:2379": forecast.Wait,
+	} {
+		var members []seed.Member
+		for i, name := range []string{"a", "b", "c"} {
+			clientURLs := strings.Split(strings.ReplaceAll(advertised, "NAME", name), ",")
+			peerURLs := []string{"http://" + name + ":2380"}
+			members = append(members, seed.Member{ID: types.ID(i + 1), Name: name, PeerURLs: peerURLs, ClientURLs: clientURLs})
+		}
+		n := forecast.Node{Stored: members, Configured: members, Self: members[0], Entry: members[0]}
+		n.Policy.IfRunning = decision.Replace
+		n.Obstacle, n.Cause = new(Config).joinObstacle(&seed.State{MemberID: 1, ClusterVersion: "3.6.0", Members: members})
+		got := forecast.For(n)
+		if got.DiskLost.Action != want || strings.Contains(got.Message, "http://balancer:2379") != (want == forecast.Wait) {
+			t.Errorf("%s: %s", advertised, got.Message)
 		}
 	}
 }

@@ -57,11 +57,12 @@ type Obstacle int
 
 // The obstacles.
 const (
-	NoObstacle   Obstacle = iota
-	Unreachable           // no voter's client port can be reached
-	LoginDenied           // the certificate or the password is rejected
-	ChangeDenied          // the user may not change the members
-	NeedsVersion          // --etcd-version is required and not set, or is out of date
+	NoObstacle      Obstacle = iota
+	Unreachable              // no voter's client port can be reached
+	LoginDenied              // the certificate or the password is rejected
+	ChangeDenied             // the user may not change the members
+	NeedsVersion             // --etcd-version is required and not set, or is out of date
+	SharedClientURL          // voters advertise the same client URL, so their health cannot be checked
 )
 
 // Forecast is what a node would do after a loss. Its JSON form is part of the report.

@@ -173,6 +173,9 @@ func (s *start) polled() decision.Running {
 		r.AccessDenied = r.LeadsToChange(s.Policy.IfRunning)
 	case NeedsVersion:
 		r.WrongVersion = true
+	case SharedClientURL:
+		r.OthersHealthy = false
+		r.GraceElapsed = false
 	case NoObstacle:
 	}
 	return r
