@@ -52,7 +52,7 @@ credentials; 34 not possible within --timeout; 40 wrong cluster, or etcd refused
 			},
 			&cli.StringFlag{
 				Name: "if-exists", Destination: &o.ifExists,
-				Usage: "with --down-to: succeed at once if DNS has neither `NAME`, such as that of a Service, nor any host of --endpoints",
+				Usage: "with --down-to: succeed if DNS has neither `NAME`, such as that of a Service, nor any host of --endpoints",
 			},
 			&cli.BoolFlag{
 				Name: "dry-run", Destination: &o.dryRun,

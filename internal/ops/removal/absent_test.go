@@ -3,6 +3,7 @@ package removal
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -39,5 +40,28 @@ func TestNoCluster(t *testing.T) {
 		if err := server.Close(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestStaleDenialIsNotBelieved(t *testing.T) {
+	t.Parallel()
+	server, err := nameserver.Start("", nameserver.Faults{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var queries atomic.Int32
+	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		if queries.Add(1) > 2 { // The first lookup asks for A and AAAA.
+			if err := server.SetZone("client.example.org. 30 IN A 192.0.2.1"); err != nil {
+				t.Error(err)
+			}
+		}
+		return new(net.Dialer).DialContext(ctx, network, server.Addr().String())
+	}}
+	if NoCluster(t.Context(), resolver, "client.example.org", nil) {
+		t.Error("the first answer was believed")
+	}
+	if err := server.Close(); err != nil {
+		t.Error(err)
 	}
 }
