@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func TestReadmeFlags(t *testing.T) {
 	if !ok {
 		t.Fatalf("docs/flags.md has no line %q", flagsEnd)
 	}
-	want := readmeTable(t)
+	want := flagReference(t)
 	if string(got) == want {
 		return
 	}
@@ -48,53 +49,110 @@ func TestReadmeFlags(t *testing.T) {
 	}
 }
 
-func readmeTable(t *testing.T) string {
-	t.Helper()
-	var etcd, ours strings.Builder
-	seen := map[string]bool{}
-	program := (&app{log: zap.NewNop()}).cli()
-	for _, f := range program.Flags {
-		seen[f.Names()[0]] = true // each command has them too, without their variables
+// flagSubjects are the sections of the reference, each with the names of its flags.
+func flagSubjects() []struct{ title, flags string } {
+	return []struct{ title, flags string }{
+		{"Boot", `size discovery dns-server resolv-conf plugin-dir self-ip self-name interface timeout bootstrap-quorum without
+			config-out env-file listen-self owner etcd-version require-mark restart-check enable-auth`},
+		{"Join and replace", "if-running replace-after feed wait stay no-verify"},
+		{"Save and restore", `keep keep-for min-age compress require-restorable age-recipient age-recipients-file age-identity-file
+			s3-instance-role no-write-test skip-hash-check
+			restore-snapshot restore-allow-empty restore-bump-revision restore-sha256 restore-skip-hash-check`},
+		{"Connect", "host-config endpoints cacert cert key user password password-file insecure-skip-tls-verify"},
+		{"Maintain and recover", `probe deep check min-free compact no-disk-check down-to if-exists
+			as-member rebirth if-needed old-cluster at-least etcd bump-revision`},
+		{"Report", "dry-run output report metrics-file log-level log-format"},
 	}
-	var lists [][]cli.Flag
-	for _, c := range program.Commands {
-		lists = append(lists, c.Flags)
-	}
-	for _, c := range program.Commands {
-		for _, sub := range c.Subcommands {
-			lists = append(lists, sub.Flags)
-		}
-	}
-	for i, flags := range append(lists, program.Flags) {
+}
+
+// clusterCommands share most of their flags, so the reference has one name for them.
+func clusterCommands() []string {
+	return []string{"`members`", "`members remove`", "`auth enable`", "`snapshot save`", "`defrag`"}
+}
+
+// flagUse is a flag as one command declares it.
+type flagUse struct {
+	command string
+	flag    cli.DocGenerationFlag
+}
+
+// flagUses returns the uses of each visible flag by its name.
+func flagUses() map[string][]flagUse {
+	uses := make(map[string][]flagUse)
+	add := func(command string, flags []cli.Flag) {
 		for _, f := range flags {
-			name := f.Names()[0]
-			doc, ok := f.(cli.DocGenerationFlag)
-			if v, shown := f.(cli.VisibleFlag); shown && !v.IsVisible() {
-				continue
+			if doc, ok := f.(cli.DocGenerationFlag); ok {
+				name := f.Names()[0]
+				uses[name] = append(uses[name], flagUse{command, doc})
 			}
-			if !ok || name == "help" || name == helpAll || i < len(lists) && seen[name] {
-				continue
-			}
-			seen[name] = true
-			if in, ok := f.(cli.CategorizableFlag); ok && in.GetCategory() == groupEtcd {
-				fmt.Fprintf(&etcd, "`--%s` ", name)
-				continue
-			}
-			variable := ""
-			if vars := doc.GetEnvVars(); len(vars) > 0 {
-				variable = "`" + vars[0] + "`"
-			}
-			usage := strings.NewReplacer("`", "", "|", "\\|").Replace(doc.GetUsage())
-			if values, commands := flagDefaults(program, name); len(values) > 1 {
-				usage += " (the default depends on the command: " + describeDefaults(values, commands) + ")"
-			} else if d := defaultText(doc); d != "" {
-				usage += " (default " + d + ")"
-			}
-			fmt.Fprintf(&ours, "| `--%s` | %s | %s |\n", name, variable, usage)
 		}
 	}
-	return "\netcd's own, each also as its `ETCD_*` variable: " + strings.TrimSpace(etcd.String()) +
-		".\n\n| flag | variable | meaning |\n|---|---|---|\n" + ours.String() + "\n"
+	program := (&app{log: zap.NewNop()}).cli()
+	for _, c := range program.Commands {
+		add("`"+c.Name+"`", c.VisibleFlags())
+		for _, sub := range c.Subcommands {
+			add("`"+c.Name+" "+sub.Name+"`", sub.VisibleFlags())
+		}
+	}
+	for _, f := range program.Flags {
+		delete(uses, f.Names()[0]) // Each command has them too, without their variables.
+	}
+	add("all", program.Flags)
+	return uses
+}
+
+func flagReference(t *testing.T) string {
+	t.Helper()
+	uses := flagUses()
+	var text strings.Builder
+	fmt.Fprintf(&text, "\nThe *cluster commands* are %s.\n\n", strings.Join(clusterCommands(), ", "))
+	fmt.Fprintf(&text, "etcd's own flags, each also as its `ETCD_*` variable (%s):", describeCommands(uses["config-file"]))
+	for _, f := range etcdFlags() {
+		fmt.Fprintf(&text, " `--%s`", f.Names()[0])
+		delete(uses, f.Names()[0])
+	}
+	text.WriteString(".\n")
+	for _, subject := range flagSubjects() {
+		fmt.Fprintf(&text, "\n### %s\n\n| flag, variable | commands | meaning |\n|---|---|---|\n", subject.title)
+		for name := range strings.FieldsSeq(subject.flags) {
+			if len(uses[name]) == 0 {
+				t.Fatalf("flagSubjects lists --%s twice, or no command has it", name)
+			}
+			text.WriteString(flagRow(name, uses[name]))
+			delete(uses, name)
+		}
+	}
+	for name := range uses {
+		t.Errorf("add --%s to flagSubjects", name)
+	}
+	return text.String() + "\n"
+}
+
+func flagRow(name string, uses []flagUse) string {
+	first := uses[0].flag
+	names := "`--" + name + "`"
+	if variables := first.GetEnvVars(); len(variables) > 0 {
+		names += "<br>`" + variables[0] + "`"
+	}
+	usage := strings.NewReplacer("`", "", "|", "\\|").Replace(first.GetUsage())
+	if defaults := describeDefaults(uses); defaults != "" {
+		usage += " (default " + defaults + ")"
+	}
+	return fmt.Sprintf("| %s | %s | %s |\n", names, describeCommands(uses), usage)
+}
+
+func describeCommands(uses []flagUse) string {
+	var all, others []string
+	for _, use := range uses {
+		all = append(all, use.command)
+		if !slices.Contains(clusterCommands(), use.command) {
+			others = append(others, use.command)
+		}
+	}
+	if len(all)-len(others) < len(clusterCommands()) {
+		return strings.Join(all, ", ")
+	}
+	return strings.Join(append(others, "cluster commands"), ", ")
 }
 
 // defaultText returns the default of a flag, or "" if that is the zero value.
@@ -106,35 +164,23 @@ func defaultText(f cli.DocGenerationFlag) string {
 	return text
 }
 
-// flagDefaults returns the distinct defaults of a flag, and for each the commands that have it.
-func flagDefaults(program *cli.App, name string) (values []string, commands map[string][]string) {
-	commands = map[string][]string{}
-	add := func(command string, flags []cli.Flag) {
-		for _, f := range flags {
-			doc, ok := f.(cli.DocGenerationFlag)
-			if !ok || f.Names()[0] != name {
-				continue
-			}
-			value := defaultText(doc)
-			if commands[value] == nil {
-				values = append(values, value)
-			}
-			commands[value] = append(commands[value], "`"+command+"`")
+// describeDefaults returns the first command's default, and then the others with their commands.
+func describeDefaults(uses []flagUse) string {
+	var values []string
+	byValue := make(map[string][]flagUse)
+	for _, use := range uses {
+		value := defaultText(use.flag)
+		if byValue[value] == nil {
+			values = append(values, value)
 		}
+		byValue[value] = append(byValue[value], use)
 	}
-	for _, c := range program.Commands {
-		add(c.Name, c.VisibleFlags())
-		for _, sub := range c.Subcommands {
-			add(c.Name+" "+sub.Name, sub.VisibleFlags())
-		}
+	if len(values) == 1 {
+		return values[0]
 	}
-	return values, commands
-}
-
-func describeDefaults(values []string, commands map[string][]string) string {
-	var parts []string
-	for _, value := range values {
-		parts = append(parts, cmp.Or(value, "none")+" for "+strings.Join(commands[value], ", "))
+	parts := []string{cmp.Or(values[0], "none")}
+	for _, value := range values[1:] {
+		parts = append(parts, cmp.Or(value, "none")+" for "+describeCommands(byValue[value]))
 	}
 	return strings.Join(parts, "; ")
 }
