@@ -22,6 +22,17 @@ type Launch struct {
 	Command, Environ []string
 	// ConfigOut is true if the resolved configuration is written to a file.
 	ConfigOut bool
+	// VersionTyped is true if the version is a number in --etcd-version.
+	VersionTyped bool
+}
+
+// VersionHints returns the hints of a refusal that rests on etcd's version. A typed version may not be the
+// one that runs, so its flag comes first.
+func VersionHints(version string, typed bool, hints ...string) []string {
+	if !typed {
+		return hints
+	}
+	return append([]string{"if etcd " + version + " is not what runs here, correct --etcd-version (ETCDINIT_ETCD_VERSION)"}, hints...)
 }
 
 // CheckVersion finds the problems that are known before discovery. version is that of the etcd that
@@ -104,6 +115,7 @@ func (v *versionCheck) checkFlags() {
 			v.warnf("--%s is a flag of etcd 3.%d. It works with etcd %s only if it was backported", name, k.flagSince, v.version)
 		default:
 			lacked := invalidf("etcd %s has no flag --%s", v.version, name)
+			lacked.Hints = VersionHints(v.version, v.launch.VersionTyped)
 			severity := Fatal
 			if becomesKey {
 				severity = Misleading
@@ -129,7 +141,9 @@ func (v *versionCheck) checkValues() {
 		case err != nil:
 			v.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		case v.refuses(flag, s.value):
-			v.Objections.Add(Fatal, invalidf("%s: etcd %s does not start with the value %q", s.place, v.version, s.value))
+			refused := invalidf("%s: etcd %s does not start with the value %q", s.place, v.version, s.value)
+			refused.Hints = VersionHints(v.version, v.launch.VersionTyped)
+			v.Objections.Add(Fatal, refused)
 		}
 		// Only 3.6 has both spellings. Every other release exits on the flag that it lacks.
 		if other, twice := v.newSpelling(flag); twice && (v.minor == 6 || (s.origin == originFlag && other.origin == originFlag)) {

@@ -193,9 +193,7 @@ func (f *Facts) versionMismatch() exit.Message {
 		m.Hints = []string{"install that minor version or the next one"}
 		m.Details = []string{exit.Detail("reported by", f.memberName(c.Member))}
 	}
-	if f.VersionTyped {
-		m.Hints = append([]string{"if " + here + " is not what runs here, correct --etcd-version (ETCDINIT_ETCD_VERSION)"}, m.Hints...)
-	}
+	m.Hints = etcdconf.VersionHints(f.EtcdVersion, f.VersionTyped, m.Hints...)
 	return m
 }
 

@@ -72,7 +72,7 @@ func SetAccess(cfg *agent.Config, access *etcdclient.Access) {
 // CheckLaunch refuses a configuration with which this etcd would not start, before any wait and before
 // the cluster is changed. command and environ are etcd's, or nil if this run does not start it.
 func CheckLaunch(cfg *agent.Config, command, environ []string) error {
-	launch := etcdconf.Launch{Command: command, Environ: environ, ConfigOut: cfg.Handoff.ConfigOut != ""}
+	launch := etcdconf.Launch{Command: command, Environ: environ, ConfigOut: cfg.Handoff.ConfigOut != "", VersionTyped: cfg.VersionTyped}
 	warnings, err := cfg.Etcd.CheckVersion(cfg.EtcdVersion, launch)
 	cfg.Etcd.Warnings = append(cfg.Etcd.Warnings, warnings...)
 	return err

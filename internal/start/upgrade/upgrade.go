@@ -74,10 +74,10 @@ func v2Keys(e Etcd, s *seed.State) error {
 		Msg:     fmt.Sprintf("etcd %s cannot start on data that has keys of the v2 API", e.Version),
 		Details: evidence(s),
 		Note:    "Nothing was changed.",
-		Hints: []string{
+		Hints: etcdconf.VersionHints(e.Version, e.VersionTyped,
 			"install etcd 3.5 here again, move the clients to the v3 API, and delete the v2 keys",
 			"deleted keys stay in the log until etcd's next raft snapshot; etcdutl check v2store shows when they are gone",
-		},
+		),
 	}
 }
 
@@ -100,10 +100,10 @@ func skipped(e Etcd, s *seed.State, data, here int) error {
 		Msg:     fmt.Sprintf("etcd %s cannot start on the data of a 3.%d cluster: an upgrade must not skip a minor", e.Version, data),
 		Details: evidence(s),
 		Note:    "Nothing was changed.",
-		Hints: []string{
+		Hints: etcdconf.VersionHints(e.Version, e.VersionTyped,
 			fmt.Sprintf("install etcd 3.%d or 3.%d here", data, data+1),
-			"upgrade every member to " + strings.Join(path, ", then to "),
-		},
+			"upgrade every member to "+strings.Join(path, ", then to "),
+		),
 	}
 }
 

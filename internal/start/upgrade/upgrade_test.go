@@ -59,6 +59,19 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+func TestRefusalsNameATypedFlag(t *testing.T) {
+	state := &seed.State{ClusterVersion: "3.4.0"}
+	for _, typed := range []bool{false, true} {
+		e := Etcd{Version: "3.6.16", VersionTyped: typed}
+		_, skip := Check(e, state)
+		for _, err := range []error{skip, v2Keys(e, state)} {
+			if err == nil || strings.Contains(exit.Describe(err).Hints[0], "--etcd-version") != typed {
+				t.Errorf("typed is %t: %v", typed, err)
+			}
+		}
+	}
+}
+
 func TestUntestedWarning(t *testing.T) {
 	for version, want := range map[string]bool{"": false, "3.7.9": false, "3.8.0": false, "3.9.0-alpha.0": true, "3.10.1": true} {
 		if _, got := UntestedWarning(version); got != want {
