@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,9 +41,13 @@ func newCluster(t *testing.T) *cluster {
 	var err error
 	c.etcdinit, err = lab.Build(t.Context(), t.TempDir(), "./cmd/etcdinit")
 	must(t, err)
+	patroniTTL := regexp.MustCompile("`(ttl=\\w+)`").FindStringSubmatch(c.page.Text)
+	if patroniTTL == nil {
+		t.Fatal("the page has no ttl for Patroni")
+	}
 	c.Extra = "quota-backend-bytes: 33554432\n" +
 		"bcrypt-cost: 4\n" + // at the default, the logins of the checks would take most of the processor time
-		strings.ReplaceAll(c.page.Block("etcd"), "/etc/etcd/tls", c.Home)
+		strings.NewReplacer("/etc/etcd/tls", c.Home, "ttl=10m", patroniTTL[1]).Replace(c.page.Block("etcd"))
 	c.operator, c.hosts, c.oldCA, c.newCA = c.Node("operator"), c.Nodes("etcd-", 0, 5), c.NewCA("old"), c.NewCA("new")
 	c.CoreDNS(c.DNS, c.zone())
 

@@ -110,17 +110,26 @@ production() {
 	step "production: one machine has saved a snapshot, all report it, and Prometheus has no alert"
 }
 
-# patroni_logs_in: Patroni's certificate and password work at the HTTP gateway, and its token lasts for years.
+# patroni_logs_in: Patroni's certificate and password work at the HTTP gateway. Its token is short, and lasts
+# for years on a member with the manual's change.
 patroni_logs_in() {
-	local n=${machines[0]} token
+	local n=${machines[0]} change
 	here "$(block docs/clients.md patroni-certificate)" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "Patroni's certificate cannot be made"; }
 	install -m 0755 "$(command -v openssl)" "$dir/$n/tree/usr/bin/" # the machines have only its library
 	as_root "$n" patroni-user docs/clients.md
-	token=$(ip netns exec "$lab-53" curl -fsS --noproxy '*' --resolve "etcd-1.example.org:2379:192.0.2.$n" \
+	patroni_token_lasts '< 3600' || fail "the example has no token for less than an hour"
+	change=$(sed -n 's|^- For Patroni, now change `\([^`]*\)` to `\([^`]*\)`.*|s/\1/\2/|p' "$manual")
+	on "$n" sh -ec "sed -i '$change' /etc/etcd/etcd.yaml; systemctl restart etcd"
+	until_ok 30 "a token for more than a year" patroni_token_lasts '> 365 * 86400'
+}
+
+# patroni_token_lasts COMPARISON: Patroni logs in at the first machine, and gets a token for that many seconds.
+patroni_token_lasts() {
+	local n=${machines[0]}
+	ip netns exec "$lab-53" curl -fsS --noproxy '*' --resolve "etcd-1.example.org:2379:192.0.2.$n" \
 		--cacert "$dir/source/ca.crt" --cert "$dir/source/patroni.crt" --key "$dir/source/patroni.key" \
-		-d "{\"name\": \"patroni\", \"password\": \"$(on "$n" cat patroni-password)\"}" https://etcd-1.example.org:2379/v3/auth/authenticate) || fail "Patroni cannot log in"
-	jq -e '.token | split(".")[1] | gsub("-"; "+") | gsub("_"; "/") | @base64d | fromjson | .exp > now + 365 * 86400' <<<"$token" >/dev/null ||
-		fail "Patroni's token expires within a year"
+		-d "{\"name\": \"patroni\", \"password\": \"$(on "$n" cat patroni-password)\"}" https://etcd-1.example.org:2379/v3/auth/authenticate |
+		jq -e '.token | split(".")[1] | gsub("-"; "+") | gsub("_"; "/") | @base64d | fromjson | .exp - now '"$1" >/dev/null
 }
 
 # daily: the commands of the pages on operations and backups that change no member.
