@@ -370,8 +370,10 @@ join_production() {
 	install_etcd
 	configure
 	set_up grow "$operations"
-	every sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl start etcd" ||
+	every systemctl disable --quiet etcd # A unit that was only copied is not enabled.
+	every sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; $(sed -n 's/.*Run `\(.*\)` on the new machines.*/\1/p' "$operations") --quiet" ||
 		{ on "$1" systemctl status etcd --no-pager --full >&2; fail "a new machine does not start"; }
+	every systemctl --quiet is-enabled etcd || fail "a new member would not start at a boot"
 	machines=("${all[@]}")
 	for n in "$@"; do until_ok 60 "the vote of machine $n" votes_itself "$n"; done
 }
