@@ -84,5 +84,5 @@ func TestBackupPage(t *testing.T) {
 	if got := m.sh(m.hosts[1], "etcdctl get --print-value-only state"); got != "not in a snapshot\n" {
 		t.Errorf("after the recovery the key is %q", got)
 	}
-	page.WantAllRun("rescue") // it needs a cluster of one: TestRescue runs it
+	page.WantAllRun("rescue", "daily") // TestRescue and the stage systemd run these.
 }

@@ -168,9 +168,9 @@ s3_with_encryption() {
 			-u $id:$secret $endpoint/backups
 	fi
 	for n in "${machines[@]}"; do
-		cp "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
 		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup.md | sed "s/KEY-ID/$id/; s/SECRET/$secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
 	done
+	cp "$(command -v age-keygen)" "$dir/${machines[0]}/tree/usr/bin/"
 	sh_on "${machines[0]}" "$(block docs/backup.md key)"
 	for n in "${machines[@]:1}"; do cp "$dir/${machines[0]}/tree/srv/etcdinit/backup-key.txt" "$dir/$n/tree/srv/etcdinit/"; done
 	sh_every "printf '%s\n' SNAPSHOT_LOCATION=$bucket AWS_ENDPOINT_URL=$endpoint AWS_SHARED_CREDENTIALS_FILE=/etc/etcd/aws-credentials \

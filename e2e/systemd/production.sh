@@ -149,20 +149,54 @@ daily() {
 	step "production: the daily commands work without flags"
 }
 
+# backup_key: the machines, which have no age, get the manual's key.
+backup_key() {
+	local n
+	[ -e "$dir/source/backup-key.txt" ] || here "$(block "$backup" key)" 2>/dev/null
+	for n in "${machines[@]}"; do cp "$dir/source/backup-key.txt" "$dir/$n/tree/srv/etcdinit/"; done
+}
+
+# daily_job: the second job encrypts. It keeps its own location, retention and metrics, whatever etcdinit.env has.
+daily_job() {
+	local n first=${machines[0]} before saved
+	every systemctl stop etcdinit-snapshot.timer etcdinit-snapshot.service
+	before=$(snapshots; on "$first" cat /var/lib/etcdinit/snapshot.prom)
+	every sh -ec "cp -p $settings /srv/settings; printf '%s\n' ETCDINIT_KEEP=1 ETCDINIT_MIN_AGE=0 >>$settings"
+	set_up daily "$backup"
+	verified etcdinit-daily.service etcdinit-daily.timer
+	on "$first" systemctl show etcdinit-daily.timer -P TimersCalendar | grep -qF '*-*-* 00:00:00' || fail "the timer is not daily"
+	every systemctl --quiet is-active etcdinit-daily.timer || fail "the daily timer does not run"
+	every systemctl disable --quiet --now etcdinit-daily.timer
+	for n in "${machines[@]}"; do
+		on "$n" systemctl start etcdinit-daily || { on "$n" journalctl -u etcdinit-daily -n 30 >&2; fail "the daily job fails"; }
+	done
+	saved=("$dir"/shared/daily/*)
+	[ ${#saved[@]} = 1 ] || fail "three machines did not save one daily snapshot: ${saved[*]}"
+	! grep -q 'of encrypted' "${saved[0]}" || fail "the daily snapshot is plain"
+	age -d -i "$dir/source/backup-key.txt" "${saved[0]}" >"$dir/daily.db" || fail "the key does not decrypt the daily snapshot"
+	grep -q 'of encrypted' "$dir/daily.db" || fail "the daily snapshot lacks the data"
+
+	# Without the minimum age, the next run is like that of the next day.
+	on "$first" sh -ec 'sed -i "s/--min-age=[^ ]*//" /etc/systemd/system/etcdinit-daily.service.d/*; systemctl daemon-reload; systemctl start etcdinit-daily'
+	saved=("$dir"/shared/daily/*)
+	[ ${#saved[@]} = 2 ] || fail "the daily job has not kept two snapshots: ${saved[*]}"
+	on "$first" grep -q '^etcdinit_snapshot_restorable 1' /var/lib/etcdinit/daily.prom || fail "the daily job has no metrics"
+	[ "$(snapshots; on "$first" cat /var/lib/etcdinit/snapshot.prom)" = "$before" ] || fail "the daily job has changed the hourly one's files"
+	every sh -ec "mv /srv/settings $settings; systemctl start etcdinit-snapshot.timer"
+	step "production: the daily job has saved encrypted snapshots to its own location"
+}
+
 # encrypted: with the manual's key, the cluster goes back to an encrypted snapshot, and then to an older, named one.
 encrypted() {
-	local n older
+	local n=${machines[-1]} older
 	older=$(snapshots | tail -n 1)
-	here "$(block "$backup" key)" 2>/dev/null
-	for n in "${machines[@]}"; do
-		install -m 0755 "$(command -v age-keygen)" "$dir/$n/tree/usr/bin/"
-		cp "$dir/source/backup-key.txt" "$dir/$n/tree/srv/etcdinit/"
-	done
+	backup_key
 	set_up encrypt "$backup"
 	put encrypted
 	must "$n" save "$backup"
 	must "${machines[0]}" status "$backup"
 	[[ $(snapshots | tail -n 1) == *.age ]] || fail "the snapshot is not encrypted: $(snapshots)"
+	daily_job
 	go_back
 	healthy encrypted
 
