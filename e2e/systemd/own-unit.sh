@@ -5,12 +5,17 @@
 
 own_page=docs/add-to-unit.md
 own_dropin=etc/systemd/system/etcd.service.d/etcdinit.conf
+own_services=/etc/systemd/system/etcdinit-.service.d
+own_user=etcd
 
 # own_lines KIND N: the page's N-th block of this kind.
 own_lines() {
 	awk -v fence="\`\`\`$1" -v want="$2" '$0 == fence { on = ++seen == want; next } /^```/ { on = 0 } on' $own_page | grep '' ||
 		fail "$own_page has no $1 block $2"
 }
+
+# own_commands BLOCK [PAGE]: a page's commands, with $own_user where the page asks for the unit's user or group.
+own_commands() { block "${2-$own_page}" "$1" | sed -E "s/ (-[uog]) etcd / \1 $own_user /"; }
 
 # own_records OFFSET: the machine N has the address N + OFFSET. The records are for $own_scheme.
 own_records() {
@@ -37,6 +42,8 @@ own_files() {
 		"${new[@]}" -CA "$dir/own-ca.crt" -CAkey "$dir/own-ca.key" -subj "/CN=etcd-$((i + 1))" -addext basicConstraints=CA:FALSE \
 			-addext "subjectAltName=DNS:etcd-$((i + 1)).example.org" -keyout "$root/etc/etcd/peer.key" -out "$root/etc/etcd/peer.crt" 2>/dev/null
 		cat >"$root/etc/etcd/etcd.yaml" <<-END
+			listen-peer-urls: https://0.0.0.0:2380
+			listen-client-urls: http://0.0.0.0:2379
 			auto-compaction-mode: periodic
 			auto-compaction-retention: 1h
 			peer-transport-security:
@@ -63,7 +70,7 @@ own_key() { ctl "$1" get own | grep 'of own'; }
 # own_healthy: the page's check passes, three members vote, and each has the key.
 own_healthy() {
 	local i
-	until_ok 90 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $own_page members)"
+	until_ok 90 "a healthy cluster" on "${machines[0]}" sh -ec "$(own_commands members)"
 	for i in 0 1 2; do
 		until_ok 60 "the vote of etcd-$((i + 1))" votes "etcd-$((i + 1)), $own_scheme://etcd-$((i + 1)).example.org:2380"
 		until_ok 30 "the key on machine ${machines[i]}" own_key $i
@@ -85,7 +92,26 @@ own_replace() {
 own_lost_disk_lines() {
 	local n
 	for n in "${machines[@]}"; do { own_lines ini 3; echo Environment=ETCDINIT_REPLACE_AFTER=5s; } >>"$dir/$n/tree/$own_dropin"; done
-	set_up promote $own_page
+	every systemctl daemon-reload
+}
+
+# own_backups [SUFFIX]: the page's commands save a snapshot with this suffix, and the defragmentation runs.
+own_backups() {
+	local n before
+	for n in "${machines[@]}"; do
+		on "$n" sh -ec "$(own_commands backups)" 2>"$dir/last" ||
+			{ cat "$dir/last" >&2; on "$n" journalctl -u etcdinit-snapshot -n 30 >&2; fail "the page's backups fail"; }
+	done
+	every systemctl disable --quiet --now etcdinit-snapshot.timer
+	before=$(snapshots)
+	[[ $before == *"${1-.db}" ]] || fail "no snapshot ends with ${1-.db}: $before"
+	on "$n" sh -ec "echo $(grep -o 'ETCDINIT_MIN_AGE=[^`]*' $backup) >>$settings"
+	save "$n"
+	on "$n" sed -i '$d' $settings
+	[ "$(snapshots)" != "$before" ] || fail "the manual save was skipped"
+	on "$n" runuser -u "$own_user" -- etcdinit snapshot status >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the unit's user cannot read the snapshot"; }
+	on "$n" systemctl start etcdinit-defrag || { on "$n" journalctl -u etcdinit-defrag -n 30 >&2; fail "the defragmentation service fails"; }
+	rm -r "$dir/shared/snapshots"
 }
 
 own_poweroff() {
@@ -105,6 +131,7 @@ own_unit() {
 		own_lines yaml 1 >>"$dir/$n/tree/etc/etcd/etcd.yaml"
 		own_lines ini 1 | install -D -m 0644 /dev/stdin "$dir/$n/tree/$own_dropin"
 	done
+	set_up services $own_page
 	on 41 sh -ec 'systemctl daemon-reload; systemctl start --no-block etcd'
 	until_ok 30 "the status of a machine that waits" on 41 sh -c 'systemctl show etcd -P StatusText | grep "^etcdinit: waiting: "'
 	[ "$(on 41 systemctl show etcd -P TimeoutStartUSec)" = infinity ] || fail "the unit's own start timeout still applies"
@@ -113,7 +140,8 @@ own_unit() {
 	verified etcd.service
 	put own
 	own_healthy
-	step "a plain unit with peer TLS: booted from SRV records"
+	own_backups
+	step "a plain unit with peer TLS: booted from SRV records, and saved a snapshot"
 
 	every systemctl poweroff 2>/dev/null || true
 	for n in "${machines[@]}"; do
@@ -143,12 +171,7 @@ own_unit() {
 	until_ok 60 "the repeated start" on 43 systemctl is-active etcd
 	until_ok 30 "the promotion after a repeated start" own_promotion_done 43
 	on 43 sed -i '/^Restart=/,$d' "/$own_dropin"
-
-	on 41 sh -ec 'install -D -m 0644 /usr/share/etcdinit/hosts/root.conf /etc/systemd/system/etcdinit-.service.d/root.conf
-		systemctl daemon-reload; systemctl restart etcd'
-	until_ok 30 "the promotion with root.conf" own_promotion_done 41
-	! on 41 systemctl show etcdinit-promote etcdinit-snapshot etcdinit-defrag -p EnvironmentFiles | grep /run/ || fail "root loads a file of etcd's user"
-	step "a plain unit: the promotion also runs after a failed start, and with root.conf"
+	step "a plain unit: the promotion also runs after a failed start"
 
 	flags="--data-dir /var/lib/etcd/default --discovery-srv example.org --listen-peer-urls https://0.0.0.0:2380"
 	flags+=" --listen-client-urls http://0.0.0.0:2379 --peer-cert-file /etc/etcd/peer.crt --peer-key-file /etc/etcd/peer.key"
@@ -162,7 +185,7 @@ own_unit() {
 	dynamic=$'DynamicUser=yes\nUser=dynamic\nStateDirectory=dynamic'
 	on 42 sh -ec "systemctl stop etcd; chmod 0644 /etc/etcd/peer.key
 		sed -i 's|/var/lib/etcd/default|/var/lib/dynamic/default|' /etc/etcd/etcd.yaml /$own_dropin
-		echo '$dynamic' | tee -a /$own_dropin >>/etc/systemd/system/etcdinit-promote.service.d/config.conf; systemctl daemon-reload"
+		echo '$dynamic' | tee -a /$own_dropin >>$own_services/config.conf; systemctl daemon-reload"
 	own_replace 1 /var/lib/dynamic/default
 	on 42 test -d /var/lib/private/dynamic/default/member || fail "the unit has no dynamic user"
 	step "a plain unit: the same with DynamicUser="
@@ -186,6 +209,8 @@ own_debian() {
 		own_lines ini 1 | sed 's|/usr/local/bin/etcd|/usr/bin/etcd|; s|--config-file=/etc/etcd/etcd.yaml|$DAEMON_ARGS|' |
 			install -D -m 0644 /dev/stdin "$dir/$n/tree/$own_dropin"
 	done
+	debian_listeners
+	set_up services $own_page
 	! every sh -ec "$(block $own_page start)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
 	status_line etcd 43 44 host-44
 	every sh -ec "$(printed)"
@@ -194,6 +219,7 @@ own_debian() {
 	[ "$(on 44 stat -c %U /run/etcdinit/etcd.yaml)" = etcd ] || fail "etcdinit has not run as the unit's user"
 	put own
 	own_healthy
+	own_backups
 	step "Debian's unit: booted from SRV records, with etcd $(on 44 etcd --version | sed -n 's/^etcd Version: //p')"
 
 	own_lost_disk_lines

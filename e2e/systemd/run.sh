@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # run.sh: the units of deploy/systemd on real systemd: three booted Debian machines and a DNS server.
 #
-# First Debian's etcd-server, whose package starts its own cluster, then the reader's own units (own-unit.sh), a current etcd with
-# each of the other forms, then the production example (production.sh). The commands are those of
+# First Debian's etcd-server, whose package starts its own cluster, then the reader's own units (own-unit.sh, restricted-units.sh),
+# a current etcd with each of the other setups, then the production example (production.sh). The commands are those of
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian forms production drill addresses retries packages
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted forms production drill addresses retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
 #
 # Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
@@ -46,6 +46,8 @@ ran=$dir/ran
 . e2e/systemd/production.sh
 # shellcheck source=e2e/systemd/own-unit.sh
 . e2e/systemd/own-unit.sh
+# shellcheck source=e2e/systemd/restricted-units.sh
+. e2e/systemd/restricted-units.sh
 # shellcheck source=e2e/systemd/removal.sh
 . e2e/systemd/removal.sh
 
@@ -271,6 +273,11 @@ rm -r "/run/systemd/system/$unit.d"
 systemctl daemon-reload' "$@"
 }
 
+# debian_listeners: the listen URLs that the owner of Debian's unit chooses.
+debian_listeners() {
+	every sh -c 'printf "%s\n" ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 >>/etc/default/etcd'
+}
+
 # with_debian: Debian's etcd-server, with the drop-in for a service that variables configure.
 with_debian() {
 	machines=(11 12 13)
@@ -285,6 +292,7 @@ with_debian() {
 	exposure etcd.service "etcd.service as it comes"
 	install_package
 	step "Debian's etcd-server is installed and runs a cluster of one on each"
+	debian_listeners
 	! every sh -ec "$(block $readme debian)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
 	for n in "${machines[@]}"; do status_line etcd 43 "$n" "host-$n" '1. systemctl stop etcd' '2. mv /var/lib/etcd/default/member '; done
 	verified etcd.service
@@ -381,6 +389,7 @@ forms() {
 		unit=etcd
 		[ $form = config-file ] || clear_machines
 		case $form in
+		config-file) on 21 sh -c 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service' ;;
 		oneshot)
 			unit=etcdinit
 			every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
@@ -391,6 +400,9 @@ forms() {
 		healthy $form
 		verified etcd.service
 		case $form in
+		config-file)
+			on 21 sh -ec 'grep -q "# mine" /etc/etcd/etcd.yaml; grep -q "# mine" /etc/systemd/system/etcd.service' || fail "the reader's files were overwritten"
+			;;
 		oneshot)
 			verified etcdinit.service
 			exposure etcdinit.service "(oneshot/etcdinit.service)"
@@ -511,11 +523,12 @@ build $packages older
 ! wanted forms packages || build $manual release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..72}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
 if wanted own-debian; then own_debian; fi
+if wanted restricted; then restricted_units; fi
 current_machines
 if wanted forms; then
 	alone

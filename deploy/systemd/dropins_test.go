@@ -1,0 +1,30 @@
+package systemd_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
+)
+
+// A listen URL could turn the reader's TLS off or open a private port, and a user could lock etcd out of its data.
+func TestLinesForTheReadersUnitSetNoListenerOrUser(t *testing.T) {
+	setting := regexp.MustCompile(`(?im)^[^#\n]*listen[-_][a-z_-]+urls.*|^\s*(User|Group|DynamicUser)=.*`)
+	copied := map[string]string{}
+	for path, unit := range etcdUnits(t) {
+		if strings.HasSuffix(path, ".conf") {
+			copied[path] = unit
+		}
+	}
+	for _, path := range glob(t, "README.md", "../../docs/add-to-unit.md", "../../docs/hosts/*.md") {
+		for _, block := range pagetest.Read(t, path).Blocks {
+			copied[path] += block.Text + "\n"
+		}
+	}
+	for path, text := range copied {
+		for _, line := range setting.FindAllString(text, -1) {
+			t.Errorf("%s replaces a setting of the reader: %s", path, line)
+		}
+	}
+}

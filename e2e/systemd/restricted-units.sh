@@ -1,0 +1,228 @@
+# restricted-units.sh: docs/add-to-unit.md, on four units that keep some clients out. Each first runs stock etcd, and
+# must admit the same clients after the page. To be sourced by run.sh, after own-unit.sh.
+#
+# Each machine N has a private address, 192.0.2.N, which is in its record, and a public one, 198.51.100.N.
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # run.sh and own-unit.sh set and read the variables
+
+# restricted_certificate NAME [OPTION...]: $dir/NAME.crt and its key.
+restricted_certificate() {
+	local name=$1
+	shift
+	[ "$name" = ca ] || set -- -CA "$dir/ca.crt" -CAkey "$dir/ca.key" -addext basicConstraints=CA:FALSE "$@"
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 2 -subj "/CN=$name" \
+		-keyout "$dir/$name.key" -out "$dir/$name.crt" "$@" 2>/dev/null
+}
+
+# restricted_machines: machines with the package, etcd, and a key that only $own_user can read.
+restricted_machines() {
+	local i n root
+	own_records 0
+	start_machines
+	install_package
+	for i in 0 1 2; do
+		n=${machines[i]}
+		root=$dir/$n/tree
+		ip -n "$lab-$n" address add "198.51.100.$n/24" dev eth0
+		install -m 0755 "$tools"/etcd-3.7/{etcd,etcdctl} "$root/usr/local/bin/"
+		restricted_certificate member -addext "subjectAltName=DNS:etcd-$((i + 1)).example.org,IP:192.0.2.$n,IP:127.0.0.1"
+		cp "$dir"/{ca.crt,member.crt,member.key} "$root/etc/etcd/"
+	done
+	every sh -ec "id $own_user >/dev/null 2>&1 || useradd --system --user-group --uid 380 $own_user
+		chown $own_user /etc/etcd/member.key
+		test -d $data_dir || install -d -o $own_user -m 0700 $data_dir"
+}
+
+# restricted_tls SECTION PREFIX: the settings that demand a certificate, for a file or with the prefix of their flags.
+restricted_tls() {
+	local prefix=$2
+	if [[ $settings_in == /* ]]; then
+		echo "$1:"
+		prefix='  '
+	fi
+	printf "$prefix%s\n" 'cert-file: /etc/etcd/member.crt' 'key-file: /etc/etcd/member.key' 'trusted-ca-file: /etc/etcd/ca.crt' 'client-cert-auth: true'
+}
+
+# restricted_stock_settings I: what the owner has written for the machine with this index, as "key: value".
+restricted_stock_settings() {
+	local address=192.0.2.${machines[$1]} i list=
+	for i in 0 1 2; do list+=,node-$i=$own_scheme://192.0.2.${machines[i]}:2380; done
+	cat <<-END
+		name: node-$1
+		data-dir: $data_dir
+		initial-cluster: ${list#,}
+		initial-advertise-peer-urls: $own_scheme://$address:2380
+		advertise-client-urls: $client_scheme://$address:2379
+		listen-peer-urls: $own_scheme://$address:2380
+		listen-client-urls: $client_scheme://$address:2379,$client_scheme://127.0.0.1:2379
+		listen-metrics-urls: http://127.0.0.1:2381
+	END
+	[ "$own_scheme" = http ] || restricted_tls peer-transport-security peer-
+	[ "$client_scheme" = http ] || restricted_tls client-transport-security ''
+}
+
+# restricted_page_settings I: those settings after the page. Each key of its block replaces the owner's.
+restricted_page_settings() {
+	local replaced
+	replaced=$(own_lines yaml 1 | cut -d : -f 1 | paste -sd '|')
+	restricted_stock_settings "$1" | grep -vE "^(name|initial-cluster|initial-advertise-peer-urls|advertise-client-urls|$replaced):"
+	own_lines yaml 1 | sed "s|/var/lib/etcd/default|$data_dir|"
+}
+
+# restricted_write N <SETTINGS: write the owner's unit with these settings, and print etcd's arguments.
+restricted_write() {
+	local root=$dir/$1/tree arguments='' variables=''
+	case $settings_in in
+	flags) arguments=$(sed 's/^/--/; s/: /=/' | paste -sd ' ') ;;
+	variables) variables=$(awk -F ': ' '{ gsub("-", "_", $1); print "Environment=ETCD_" toupper($1) "=" $2 }') ;;
+	*)
+		cat >"$root$settings_in"
+		arguments=--config-file=$settings_in
+		;;
+	esac
+	printf '%s\n' '[Service]' "${unit_lines[@]}" "$variables" "ExecStart=/usr/local/bin/etcd $arguments" \
+		'[Install]' WantedBy=multi-user.target >"$root/etc/systemd/system/$unit_name.service"
+	echo "$arguments"
+}
+
+# restricted_admitted: the URLs of all machines that answer another host, without a certificate or with one.
+restricted_admitted() {
+	local n url ask=(ip netns exec "$lab-53" curl -fsk --http1.1 --noproxy '*' --max-time 20 -o /dev/null)
+	for n in "${machines[@]}"; do
+		for url in {http,https}://{192.0.2,198.51.100}."$n":{2379/version,2380/version,2381/metrics}; do
+			if "${ask[@]}" "$url"; then
+				echo "$url"
+			elif [[ $url == https:* ]] && "${ask[@]}" --cert "$dir/client.crt" --key "$dir/client.key" "$url"; then
+				echo "$url with a certificate"
+			fi
+		done
+	done
+}
+
+# restricted_as_before: only the two ports of the private address answer, and https only with a certificate.
+restricted_as_before() {
+	local n
+	for n in "${machines[@]}"; do
+		printf '%s\n' "$client_scheme://192.0.2.$n:2379/version" "$own_scheme://192.0.2.$n:2380/version"
+	done | sed '/^https/s/$/ with a certificate/' | sort | diff - <(restricted_admitted | sort)
+}
+
+# restricted_stock: the owner's unit runs stock etcd. Its data is then removed, because the page boots a new cluster.
+restricted_stock() {
+	local i
+	for i in 0 1 2; do restricted_stock_settings $i | restricted_write "${machines[i]}" >/dev/null; done
+	every sh -ec "systemctl daemon-reload; systemctl enable --quiet --now $unit_name"
+	until_ok 60 "the clients of stock etcd" restricted_as_before
+	every sh -ec "systemctl kill --signal=KILL $unit_name; systemctl stop $unit_name; rm -r $data_dir/member"
+}
+
+# restricted_span PATTERN: the page's inline code that matches.
+restricted_span() { grep -om 1 -- "\`$1\`" $own_page | tr -d '`' || fail "$own_page does not name $1"; }
+
+# restricted_follow_page: the page, up to the start.
+restricted_follow_page() {
+	local i n arguments span
+	for i in 0 1 2; do
+		arguments=$(restricted_page_settings $i | restricted_write "${machines[i]}")
+		own_lines ini 1 | sed "s|/var/lib/etcd/default|$data_dir|; s|--config-file=/etc/etcd/etcd.yaml|$arguments|" |
+			install -D -m 0644 /dev/stdin "$dir/${machines[i]}/tree/$own_dropin"
+	done
+	if [ "$unit_name" != etcd ]; then
+		span=$(restricted_span 'Alias=[a-z.]*')
+		every sh -ec "echo $span >>/etc/systemd/system/$unit_name.service; systemctl enable --quiet $unit_name"
+	fi
+	set_up services $own_page
+	case $own_user in
+	etcd) ;;
+	root)
+		span=$(restricted_span '[a-z/]*/root.conf')
+		every cp "$span" $own_services/
+		;;
+	*) every sh -ec "echo User=$own_user >>$own_services/config.conf" ;;
+	esac
+	if [[ ${unit_lines[*]} == *Type=notify* ]]; then
+		set_up start $own_page
+	else
+		# Stock etcd's start returns at once, so this unit's owner may set up one machine after another.
+		span=$(restricted_span --no-block)
+		for n in "${machines[@]}"; do on "$n" sh -ec "$(block $own_page start) $span"; done
+	fi
+}
+
+# restricted_unit TITLE: a boot, an encrypted snapshot and a lost disk. The caller's variables describe the unit.
+restricted_unit() {
+	etcdctl=(/usr/local/bin/etcdctl "--endpoints=$client_scheme://127.0.0.1:2379")
+	[ "$client_scheme" = http ] || etcdctl+=(--cacert=/etc/etcd/ca.crt --cert=/etc/etcd/member.crt --key=/etc/etcd/member.key)
+	restricted_machines
+	restricted_stock
+	restricted_follow_page
+	until_ok 60 "$1: the same clients as before the page" restricted_as_before
+	put own
+	own_healthy
+	backup_key
+	every sh -ec "$(own_commands encrypt $backup)"
+	own_backups .age
+	own_lost_disk_lines
+	own_replace 1 "$data_dir/*"
+	restricted_as_before || fail "$1: the replacement admits other clients"
+	step "$1: booted, saved and replaced, and the same clients are kept out"
+}
+
+restricted_tls_file() {
+	local own_user=store data_dir=/srv/store settings_in=/etc/etcd/member.yml own_scheme=https client_scheme=https
+	local unit_name=etcd unit_lines=(Type=notify User=store)
+	machines=(61 62 63)
+	restricted_unit "a file with TLS on both ports, and another user"
+	own_poweroff
+}
+
+restricted_private_listener() {
+	local own_user=etcd data_dir=/var/lib/etcd/default settings_in=/etc/etcd/etcd.yaml own_scheme=http client_scheme=http
+	local unit_name=etcd unit_lines=(Type=notify User=etcd) flag
+	machines=(64 65 66)
+	restricted_unit "a private listener"
+
+	flag=$(restricted_span --listen-self)
+	every sh -ec "sed -i 's/192\.0\.2\.[0-9]*/0.0.0.0/' $settings_in; sed -i 's/etcdinit init/& $flag/' /$own_dropin"
+	cmp "$dir"/{64,65}/tree$settings_in || fail "the machines have different files"
+	set_up start $own_page
+	own_healthy
+	own_replace 2
+	restricted_as_before || fail "$flag admits other clients"
+	step "a private listener: the same with one file on all machines"
+	own_poweroff
+}
+
+restricted_root_flags() {
+	local own_user=root data_dir=/var/lib/etcd settings_in=flags own_scheme=https client_scheme=https
+	local unit_name=etcd unit_lines=(Restart=on-failure RestartSec=5)
+	machines=(67 68 69)
+	restricted_unit "flags with TLS as root"
+	! on 67 systemctl show etcdinit-promote etcdinit-snapshot etcdinit-defrag -p EnvironmentFiles | grep /run/ || fail "root loads a file of etcd's user"
+	! on 67 runuser -u etcd -- test -w /run/etcdinit/etcd.yaml || fail "the user etcd can write the file that root reads"
+	own_poweroff
+}
+
+restricted_other_name() {
+	local own_user=etcd data_dir=/var/lib/etcd/kv settings_in=variables own_scheme=http client_scheme=https
+	local unit_name=kv-store unit_lines=(Type=notify User=etcd Restart=always RestartSec=10)
+	machines=(70 71 72)
+	restricted_unit "variables under another unit name"
+
+	on 72 sh -ec "systemctl stop $unit_name; rm -r $data_dir"
+	reboot_all
+	own_healthy
+	step "another unit name: a lost disk is also replaced at a boot"
+	own_poweroff
+}
+
+restricted_units() {
+	local etcdctl
+	ip -n "$lab-53" address add 198.51.100.53/24 dev eth0
+	restricted_certificate ca
+	restricted_certificate client -addext subjectAltName=IP:192.0.2.53,IP:198.51.100.53
+	restricted_tls_file
+	restricted_private_listener
+	restricted_other_name
+	restricted_root_flags
+}
