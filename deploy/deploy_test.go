@@ -85,7 +85,6 @@ var (
 	flagOnLine  = regexp.MustCompile(`(?:^|[\s"'\[,])(--?[a-z][a-z0-9-]*)`)
 	listed      = regexp.MustCompile(`(?m)^\s*(?:args|command):\s*\n?((?:\s*- [^\n]*\n)+)|(?:args|command|entrypoint): *\[([^\]]*)\]`)
 	continued   = regexp.MustCompile(`\\\n\s*`)
-	substituted = regexp.MustCompile(`\$\(age-keygen [^)]*\)`)
 	endOfInvoke = regexp.MustCompile("(?:\\s--\\s|&&|\\|\\||[|;`#>]|\\s--$)")
 	named       = regexp.MustCompile(`\bETCDINIT_[A-Z][A-Z_]*[A-Z]\b`)
 )
@@ -94,7 +93,7 @@ var (
 // or as the argument list of a container.
 func uses(text string) []use {
 	var found []use
-	text = substituted.ReplaceAllString(continued.ReplaceAllString(text, " "), "")
+	text = continued.ReplaceAllString(text, " ")
 	for _, match := range called.FindAllStringSubmatch(text, -1) {
 		rest := match[3]
 		if end := endOfInvoke.FindStringIndex(rest); end != nil {
