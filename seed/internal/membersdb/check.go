@@ -98,10 +98,11 @@ func (p *pageFile) walk() (keys int64, err error) {
 	}
 	p.quick = &quick{whole: readAhead}
 	defer func() { p.quick = nil }()
+	queue := newLeafQueue(int(min(p.pages, batchLeaves)))
 	for _, name := range slices.Sorted(maps.Keys(buckets)) {
 		pg, err := p.bucketPage(buckets[name])
 		if err == nil {
-			err = p.each(pg, func(el element) error {
+			err = p.eachInFileOrder(pg, queue, func(el element) error {
 				if name == bucketKey {
 					keys++
 				}

@@ -2,6 +2,7 @@ package membersdb
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ const (
 	bucketFlag = 0x01
 	maxDepth   = 64
 	maxPage    = 1 << 30 // bytes of one page with its overflow
+	maxWhole   = 1 << 20 // bytes of a page that is read at once; damage can make any page look huge
 	maxKey     = 1 << 17 // bytes of a key, and of an inline bucket; bbolt has lower limits
 )
 
@@ -44,7 +46,7 @@ type pageFile struct {
 	txid     uint64
 	meta     int64   // offset of the meta page's content
 	seen     pageSet // pages visited, if a walk needs them
-	quick    *quick  // of a walk that needs no whole values; nil: pages are read whole
+	quick    *quick  // of a walk that needs no whole values; otherwise nil
 }
 
 // quick reads a file with few calls, and needs little memory: each read replaces the one before.
@@ -53,18 +55,22 @@ type quick struct {
 	at    int64
 	key   []byte // buffer for what lies beyond the part of its page that was read
 	whole uint64 // pages up to this size are read whole
+
+	upcoming []queuedLeaf // the leaves that are read next, if they are known
 }
 
 const readAhead = 64 << 10
 
-// page returns the n bytes of a page, until the next call. It reads ahead only where one page follows
-// the other: elsewhere it would copy values that nobody needs.
+// page returns the n bytes of a page, until the next call. It reads ahead only to upcoming leaves, or
+// where one page follows the other. Elsewhere it would copy values that nobody needs.
 func (q *quick) page(p *pageFile, at, n int64) ([]byte, error) {
 	if i := at - q.at; i >= 0 && i+n <= int64(len(q.ahead)) {
 		return q.ahead[i : i+n], nil
 	}
 	size := n
-	if at == q.at+int64(len(q.ahead)) {
+	if len(q.upcoming) > 0 {
+		size = p.runSize(at, n, q.upcoming)
+	} else if at == q.at+int64(len(q.ahead)) {
 		size = max(n, min(readAhead, p.size-at))
 	}
 	q.at = at
@@ -192,7 +198,7 @@ type page struct {
 	flags uint16
 	count int
 	size  uint64 // including the header and the overflow
-	data  []byte // the page, or only its beginning (see quick)
+	data  []byte // the page, or only its beginning (see quick and maxWhole)
 	file  *pageFile
 }
 
@@ -225,7 +231,7 @@ func (p *pageFile) page(id uint64) (*page, error) {
 		p.seen.add(i)
 	}
 	need := pg.size
-	if p.quick != nil && pg.size > p.quick.whole { // only the entries' heads, which come first
+	if pg.size > maxWhole || (p.quick != nil && pg.size > p.quick.whole) { // only the entries' heads, which come first
 		need = min(need, uint64(pageHeader*(1+pg.count)))
 	}
 	if need > uint64(len(data)) {
@@ -256,15 +262,23 @@ func (pg *page) part(at, size uint64) ([]byte, error) {
 	if at+size <= uint64(len(pg.data)) {
 		return pg.data[at : at+size], nil
 	}
-	if size > maxKey {
+	var data []byte
+	switch q := pg.file.quick; {
+	case q == nil:
+		data = make([]byte, size)
+	case size > maxKey:
 		return nil, fmt.Errorf("page %d: a key or a bucket of %d bytes", pg.id, size)
+	default:
+		q.key = slices.Grow(q.key[:0], int(size))[:size]
+		data = q.key
 	}
-	q := pg.file.quick
-	q.key = slices.Grow(q.key[:0], int(size))[:size]
-	if _, err := pg.file.f.ReadAt(q.key, int64(pg.id)*pg.file.pageSize+int64(at)); err != nil {
+	if size == 0 { // Some readers fail an empty read at the end of the file.
+		return data, nil
+	}
+	if _, err := pg.file.f.ReadAt(data, int64(pg.id)*pg.file.pageSize+int64(at)); err != nil {
 		return nil, fmt.Errorf("page %d: %w", pg.id, err)
 	}
-	return q.key, nil
+	return data, nil
 }
 
 // element is one entry of a leaf (flags, key, value) or a branch (key, child).
@@ -320,6 +334,8 @@ type tree struct {
 	fn   func(element) error
 	last []byte // the previous key
 	leaf bool   // last was in a leaf; a branch repeats the first key of its child
+
+	queue *leafQueue // nil if the leaves are visited in the order of their keys
 }
 
 func (t *tree) visit(pg *page, depth int) error {
@@ -331,6 +347,9 @@ func (t *tree) visit(pg *page, depth int) error {
 	}
 	if pg.flags == flagBranch && pg.count == 0 {
 		return fmt.Errorf("page %d: a branch without entries", pg.id)
+	}
+	if pg.flags == flagLeaf && t.queue != nil {
+		t.queue.depth = cmp.Or(t.queue.depth, depth)
 	}
 	for i := range pg.count {
 		el, err := pg.element(i)
@@ -345,16 +364,31 @@ func (t *tree) visit(pg *page, depth int) error {
 		if t.leaf {
 			err = t.fn(el)
 		} else {
-			var child *page
-			if child, err = t.file.page(el.child); err == nil {
-				err = t.visit(child, depth+1)
-			}
+			err = t.visitChild(el.child, depth+1)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// visitChild visits the page below the last key, or queues it.
+func (t *tree) visitChild(id uint64, depth int) error {
+	if t.queue != nil {
+		if err := t.queue.addBound(t); err != nil {
+			return err
+		}
+		if depth == t.queue.depth {
+			t.queue.addLeaf(id)
+			return nil
+		}
+	}
+	child, err := t.file.page(id)
+	if err != nil {
+		return err
+	}
+	return t.visit(child, depth)
 }
 
 // bucketPage returns the root page of the bucket whose entry holds value.
@@ -386,14 +420,18 @@ func (p *pageFile) freePages() ([]uint64, error) {
 		return nil, fmt.Errorf("freelist: page %d is of another kind (flags %#x)", pg.id, pg.flags)
 	}
 	order := binary.NativeEndian
-	body := pg.data[pageHeader:]
+	at := uint64(pageHeader)
 	n := uint64(pg.count)
 	if n == 0xFFFF {
-		n = order.Uint64(body)
-		body = body[8:]
+		n = order.Uint64(pg.data[at:])
+		at += 8
 	}
-	if n > uint64(len(body)/8) {
+	if n > (pg.size-at)/8 || n > p.pages {
 		return nil, fmt.Errorf("freelist: page %d: %d entries do not fit", pg.id, n)
+	}
+	body, err := pg.part(at, 8*n)
+	if err != nil {
+		return nil, fmt.Errorf("freelist: %w", err)
 	}
 	ids := make([]uint64, n)
 	for i := range ids {

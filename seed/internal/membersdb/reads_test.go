@@ -1,0 +1,63 @@
+package membersdb
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/ageddb"
+)
+
+// countedFile is a database in memory that counts how it is read.
+type countedFile struct {
+	data                  []byte
+	reads, total, largest int
+}
+
+func (f *countedFile) ReadAt(p []byte, offset int64) (int, error) {
+	f.reads++
+	f.total += len(p)
+	f.largest = max(f.largest, len(p))
+	return bytes.NewReader(f.data).ReadAt(p, offset)
+}
+
+func TestCheckReadsAnAgedDatabaseOnce(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "db")
+	if err := Write(path, []*membership.Member{{ID: 7}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := ageddb.Fill(path, 30e6); err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &countedFile{data: data}
+	if _, err = CheckIn(f, int64(len(data))); err != nil {
+		t.Fatal(err)
+	}
+	if f.reads >= 6*len(data)/1e6 || f.total > len(data)/10*12 {
+		t.Errorf("%d reads of %d bytes in a file of %d bytes", f.reads, f.total, len(data))
+	}
+}
+
+// The header of the root page claims the whole rest of a large file.
+func TestCheckDoesNotLoadAHugePage(t *testing.T) {
+	t.Parallel()
+	f := &countedFile{data: append(sample(t), make([]byte, 16<<20)...)}
+	p, err := openPages(f, int64(len(f.data)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.pages = uint64(p.size / p.pageSize)
+	binary.NativeEndian.PutUint32(f.data[int64(p.root)*p.pageSize+12:], uint32(p.pages-p.root-1))
+	if _, err = p.check(); err != nil || f.largest > 1<<20 {
+		t.Errorf("the largest read has %d bytes: %v", f.largest, err)
+	}
+}
