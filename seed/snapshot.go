@@ -34,7 +34,8 @@ type Snapshot struct {
 	Over bool
 	// Whole keeps the database byte for byte: it is not rewritten (see Plan.Fed).
 	Whole bool
-	// Progress, if not nil, is called with the bytes read and the size.
+	// Progress, if not nil, is called with the bytes read and the size. The calls continue while the
+	// database is checked. Both numbers are then the length of the stream.
 	Progress func(read, size int64)
 }
 
@@ -123,9 +124,12 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 	if err != nil {
 		return nil, err
 	}
-	c, err := membersdb.Check(path, lockWait)
-	if errors.Is(err, membersdb.ErrLocked) {
+	if membersdb.InUse(f, lockWait) {
 		return nil, inUse(path)
+	}
+	c, err := checkPages(ctx, f, sum, progress)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
 	if err != nil {
 		return nil, invalid("%s cannot be used: the database in it is damaged: %v", path, err)

@@ -146,10 +146,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 		}
 	}
 	if err == nil {
-		walked := make(chan error, 1)
-		go func() { walked <- CheckSnapshot(db, sum.Size) }() // while the disk is busy
-		err = db.Sync()
-		err = cmp.Or(err, snapshotDamage(s.Name, <-walked))
+		err = syncAndCheck(ctx, db, s, sum)
 	}
 	if err == nil && !s.Whole {
 		if err = snapshotDamage(s.Name, membersdb.SkipScan(db)); err == nil {
@@ -175,6 +172,18 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 		return nil, err
 	}
 	return staged, stage.Sync(dir.Path(stagedInfo), dir.Path(""))
+}
+
+// syncAndCheck checks the pages of a copied database while the disk makes it durable.
+func syncAndCheck(ctx context.Context, db *os.File, s Snapshot, sum snapfile.Sum) error {
+	synced := make(chan error, 1)
+	go func() { synced <- db.Sync() }()
+	_, damage := checkPages(ctx, db, sum, s.Progress)
+	err := <-synced
+	if damage != nil && ctx.Err() != nil {
+		return cmp.Or(err, context.Cause(ctx))
+	}
+	return cmp.Or(err, snapshotDamage(s.Name, damage))
 }
 
 // snapshotDamage turns the error of a database's reader into one about the snapshot, unless the disk

@@ -49,7 +49,10 @@ func ReadStream(ctx context.Context, s Snapshot, tmp string) (*Content, error) {
 	if err != nil {
 		return nil, cannotCopy(err)
 	}
-	c, err := membersdb.CheckIn(db, sum.Size)
+	c, err := checkPages(ctx, db, sum, s.Progress)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	if err != nil {
 		return nil, invalid("%s cannot be used: the database in it is damaged: %v", s.Name, err)
 	}

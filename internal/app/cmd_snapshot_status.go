@@ -69,7 +69,7 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 	}
 	pace := progress.NewPace()
 	content, err := a.readSnapshot(c.Context, o, path, func(read, size int64) {
-		if text, due := pace.Text(read, size); due {
+		if text, due := pace.TextOrChecking(read, size); due {
 			a.progress.Show(progress.Wait{For: "the snapshot", Cause: text, Next: time.Second})
 		}
 	})

@@ -225,9 +225,14 @@ func (r *run) saveFrom(ctx context.Context, from *source) (*Result, error) {
 		stored.w = w
 		database := r.newChecker(w, from.status.DBSize)
 		defer database.close()
-		size, err := r.stream(ctx, from, stored, database.temp)
+		pace := progress.NewPace()
+		size, err := r.stream(ctx, from, stored, database.temp, pace)
 		if err == nil {
-			err = database.check(ctx, size)
+			err = database.check(ctx, size, func() {
+				if text, due := pace.Checking(); due {
+					r.showProgress(from, pace, text)
+				}
+			})
 		}
 		r.unchecked = database.failure
 		return err

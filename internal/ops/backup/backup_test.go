@@ -308,9 +308,12 @@ func TestTimeoutSparesAStreamThatProgresses(t *testing.T) {
 		t.Helper()
 		w.Timeout, w.b.stream = time.Second, func(context.Context) io.Reader { return slow{bytes.NewReader(w.snapshot)} }
 		var shown []string
-		w.OnWait = func(wait progress.Wait) { shown = append(shown, wait.For) }
+		w.OnWait = func(wait progress.Wait) { shown = append(shown, wait.For, wait.Cause) }
 		if result := w.save(); result.Member != "b" || result.Took < 30*time.Second || !slices.Contains(shown, "the snapshot of b") {
 			t.Errorf("%+v, with the progress %q", result, shown)
+		}
+		if !slices.Contains(shown, "checking the database") {
+			t.Errorf("the progress %q does not name the check", shown)
 		}
 	})
 }

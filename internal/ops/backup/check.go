@@ -41,11 +41,13 @@ func (r *run) newChecker(w io.Writer, size int64) *checker {
 }
 
 // check returns a *damageError, the cause of ctx, or nil. After nil, c.failure says whether it could check.
-func (c *checker) check(ctx context.Context, size int64) error {
+// It calls onRead before each read.
+func (c *checker) check(ctx context.Context, size int64, onRead func()) error {
 	if c.failure != nil {
 		return nil // the snapshot is stored without the check
 	}
 	damage := seed.CheckSnapshot(readerAtFunc(func(p []byte, offset int64) (n int, err error) {
+		onRead()
 		if err = context.Cause(ctx); err == nil {
 			n, err = c.file.ReadAt(p, offset)
 		}

@@ -35,7 +35,7 @@ func (e *streamError) Error() string { return e.err.Error() }
 
 // stream writes the member's snapshot to w, and fails unless its checksum is right. It returns the size
 // without compression and encryption. If temp is not nil, the snapshot passes through that copy.
-func (r *run) stream(ctx context.Context, from *source, w io.Writer, temp *tempCopy) (read int64, err error) {
+func (r *run) stream(ctx context.Context, from *source, w io.Writer, temp *tempCopy, pace *progress.Pace) (read int64, err error) {
 	if len(r.Recipients) > 0 {
 		var encrypted io.WriteCloser
 		if encrypted, err = r.Recipients.Encrypt(w); err != nil {
@@ -68,19 +68,25 @@ func (r *run) stream(ctx context.Context, from *source, w io.Writer, temp *tempC
 		in = newSpool(temp, in, transfer.Stop)
 	}
 	defer in.Close()
-	pace := progress.NewPace()
 	err = copyVerified(out, func(p []byte) (int, error) {
 		if ctx.Err() != nil { // Reading the temporary copy does not notice that.
 			return 0, context.Cause(ctx)
 		}
 		n, err := fill(in, p)
 		read += int64(n)
-		if text, due := pace.Text(read, max(read, from.status.DBSize)); due && pace.Elapsed() >= progress.Interval {
-			r.OnWait(progress.Wait{For: "the snapshot of " + from.member.Name, Cause: text, Next: time.Second})
+		if text, due := pace.Text(read, max(read, from.status.DBSize)); due {
+			r.showProgress(from, pace, text)
 		}
 		return n, err
 	})
 	return read, err
+}
+
+// showProgress shows nothing at the start, so that a quick save logs no wait.
+func (r *run) showProgress(from *source, pace *progress.Pace, text string) {
+	if pace.Elapsed() >= progress.Interval {
+		r.OnWait(progress.Wait{For: "the snapshot of " + from.member.Name, Cause: text, Next: time.Second})
+	}
 }
 
 // fill reads until p is full. Unlike io.ReadFull, it returns the reader's own error.

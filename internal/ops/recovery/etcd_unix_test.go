@@ -3,6 +3,8 @@
 package recovery
 
 import (
+	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -63,13 +65,22 @@ func TestEtcdFails(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a signal ends the search for damage", func(t *testing.T) {
+		t.Parallel()
+		signal := errors.New("signal")
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(signal)
+		if err := (&recovery{dataDir: t.TempDir()}).explained(ctx, &earlyError{}); !errors.Is(err, signal) {
+			t.Error(err)
+		}
+	})
 	t.Run("its port is taken", func(t *testing.T) {
 		t.Parallel()
 		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 		must(t, err)
 		defer l.Close()
 		peer := "http://" + l.Addr().String()
-		err = (&recovery{}).explained(&earlyError{peer: peer, taken: !free(t.Context(), peer)})
+		err = (&recovery{}).explained(t.Context(), &earlyError{peer: peer, taken: !free(t.Context(), peer)})
 		clustertest.WantRefusal(t, err, exit.Disagree, "port-taken", "run this again")
 	})
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -62,7 +64,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 		err = b.runTemporaryEtcd(ctx, c.Dir, b.here.Index)
 	}
 	if early, ok := errors.AsType[*earlyError](err); ok {
-		err = b.explained(early)
+		err = b.explained(ctx, early)
 	}
 	if err != nil {
 		return err
@@ -78,7 +80,7 @@ func (b *recovery) reopen(ctx context.Context) (err error) {
 
 // explained reports why the temporary etcd did not apply the whole log. It advises giving up the data
 // only if damage is found, because it is the newest data and the program may be at fault.
-func (b *recovery) explained(early *earlyError) error {
+func (b *recovery) explained(ctx context.Context, early *earlyError) error {
 	failure := func(status exit.Status, reason exit.Reason, cause, hint string, err error) error {
 		return &exit.Error{
 			Status: status, Reason: reason, Msg: cause, Note: nothingChanged, Hints: []string{hint}, Err: err,
@@ -94,7 +96,7 @@ func (b *recovery) explained(early *earlyError) error {
 		return failure(exit.Write, exit.ReasonEtcdKilled, "the temporary etcd was killed",
 			"check that there is enough memory, and run this again", early)
 	}
-	_, err := seed.Verify(b.dataDir, b.walDir, true)
+	err := b.verifyOwn(ctx)
 	switch {
 	case exit.IsSeed(err, seed.Damaged):
 		return failure(exit.Damaged, exit.ReasonDataUnreadable, "the newest data, in "+b.dataDir+", is damaged",
@@ -104,4 +106,22 @@ func (b *recovery) explained(early *earlyError) error {
 	}
 	return failure(exit.Config, exit.ReasonEtcdFailed, "the temporary etcd failed to open a copy of the newest data",
 		"no damage was found, so keep the data, and check that --etcd is the etcd that ran here", early)
+}
+
+// verifyOwn checks all of this node's data. seed.Verify takes no context, but it only reads, so it can be
+// abandoned when ctx ends.
+func (b *recovery) verifyOwn(ctx context.Context) error {
+	verified := make(chan panics.Result[error], 1)
+	go func() {
+		verified <- panics.Try(func() error {
+			_, err := seed.Verify(b.dataDir, b.walDir, true)
+			return err
+		})
+	}()
+	select {
+	case result := <-verified:
+		return cmp.Or(context.Cause(ctx), result.Get())
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

@@ -32,7 +32,26 @@ func (p *Pace) Text(read, size int64) (text string, due bool) {
 	return p.last, true
 }
 
-// Last is the most recent result of Text.
+// Checking is Text for the check that follows the read of a database. Its first call is always due.
+func (p *Pace) Checking() (text string, due bool) {
+	text = "checking the database"
+	if p.last == text && time.Since(p.reported) < Interval {
+		return text, false
+	}
+	p.reported = time.Now()
+	p.last = text
+	return text, true
+}
+
+// TextOrChecking reports the progress of a seed.Snapshot, which is checked once all of it is read.
+func (p *Pace) TextOrChecking(read, size int64) (text string, due bool) {
+	if read == size {
+		return p.Checking()
+	}
+	return p.Text(read, size)
+}
+
+// Last is the most recent text.
 func (p *Pace) Last() string { return p.last }
 
 // Elapsed is the time since NewPace.

@@ -152,7 +152,7 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 	}
 	s.Progress = func(read, size int64) {
 		moved()
-		text, due := pace.Text(read, size)
+		text, due := pace.TextOrChecking(read, size)
 		if !due {
 			return
 		}

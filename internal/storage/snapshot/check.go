@@ -51,9 +51,6 @@ func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, erro
 		}
 		return seed.ReadSnapshot(ctx, file.Name, o.Unchecked, func(read, size int64) {
 			progress.Progress()
-			if read >= size {
-				progress.Allow(size) // for the check of the database
-			}
 			o.OnRead(read, size)
 		})
 	})

@@ -1,0 +1,9 @@
+package agent
+
+import "testing"
+
+func TestRestoreNamesItsCheck(t *testing.T) {
+	t.Parallel()
+	nodes := newLab(t, 2).nodes(t)
+	nodes[0].start(t, with(snapshotOf(t, released(t)))).sees("the snapshot", "checking the database")
+}
