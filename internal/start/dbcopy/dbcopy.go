@@ -32,8 +32,8 @@ type Options struct {
 	Plan func(*seed.Staged) (*seed.Plan, error)
 
 	Log    *zap.Logger
-	OnWait func(progress.Wait) // may be nil
-	OnData func()              // is called whenever data arrives; may be nil
+	OnWait func(progress.Wait) // ForJoin requires it
+	OnData func()              // is called whenever data arrives or is checked; may be nil
 }
 
 // retryPause is the time until a database is read again that did not list the new member.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -37,7 +39,7 @@ type reader struct {
 	spec   seed.Spec
 	log    *zap.Logger
 	onWait func(progress.Wait)
-	// onData, if set, is called whenever data arrives.
+	// onData, if set, is called whenever data arrives or is checked.
 	onData func()
 	// over is set if the copy is staged beside the pending seed of a joining member.
 	over bool
@@ -82,25 +84,12 @@ func (r *reader) caughtUp(ctx context.Context) (etcdclient.Status, error) {
 func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 	var seen string
 	for range maxTries {
-		before, err := r.caughtUp(ctx)
-		if err != nil {
-			return nil, err
+		staged, err := r.readOnce(ctx)
+		terms, changed := errors.AsType[termError](err)
+		if !changed {
+			return staged, err
 		}
-		staged, err := r.stage(ctx, before)
-		if err != nil {
-			return nil, err
-		}
-		after, err := r.status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if before.Term == after.Term && staged.Term == after.Term {
-			if behind := after.Applied - min(after.Applied, staged.Index); !r.slow && behind > lateTail {
-				return nil, NoDonorError(fmt.Sprintf("%d entries arrived during the copy, so the leader would send it again", behind))
-			}
-			return staged, nil
-		}
-		seen = fmt.Sprintf("term %d before, %d in the image, %d after", before.Term, staged.Term, after.Term)
+		seen = string(terms)
 		r.log.Info("the leader changed while the database was read: reading it again", zap.String("seen", seen))
 		if _, err := seed.Unstage(r.spec.DataDir, r.spec.WALDir); err != nil {
 			return nil, err
@@ -117,6 +106,29 @@ func (r *reader) read(ctx context.Context) (*seed.Staged, error) {
 	return nil, e
 }
 
+// readOnce is one attempt of read.
+func (r *reader) readOnce(ctx context.Context) (*seed.Staged, error) {
+	before, err := r.caughtUp(ctx)
+	if err != nil {
+		return nil, err
+	}
+	staged, err := r.stage(ctx, before)
+	if err != nil {
+		return nil, err
+	}
+	after, err := r.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if before.Term != after.Term || staged.Term != after.Term {
+		return nil, termError(fmt.Sprintf("term %d before, %d in the image, %d after", before.Term, staged.Term, after.Term))
+	}
+	if err := r.checkTail(staged.Index, after); err != nil {
+		return nil, err
+	}
+	return staged, nil
+}
+
 // writeRate is how many entries per second the member has applied since it had the given status. It is 0
 // if the request fails. That is safe, because read checks the number of entries again at the end.
 func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since time.Time) float64 {
@@ -128,8 +140,13 @@ func (r *reader) writeRate(ctx context.Context, before etcdclient.Status, since 
 }
 
 func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Staged, error) {
+	var polling panics.Group
+	defer polling.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	startPolling := sync.OnceFunc(func() {
+		polling.Go(func() { cancel(r.awaitOutdated(ctx, status)) })
+	})
 	watched, transfer := stall.Watch(ctx, cmp.Or(r.stall, StallTime)) // if the member is gone, its client retries forever
 	defer transfer.Stop()
 	transfer.Pause()
@@ -154,7 +171,15 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 			}
 			return body, -1, time.Time{}, nil
 		},
-		Progress: func(read, _ int64) {
+		Progress: func(read, size int64) {
+			if read == size { // The stream has ended, and the database is being checked.
+				startPolling()
+				if r.onData != nil {
+					r.onData()
+				}
+				r.showProgress(pace.Checking())
+				return
+			}
 			if !measured && read >= sample && time.Since(began) >= rateTime {
 				asked := time.Now()
 				rate = r.writeRate(watched, status, began)
@@ -165,9 +190,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 				cancel(NoDonorError(fmt.Sprintf("about %.0f entries would arrive while %d MB are copied (%.0f a second), and the leader keeps 5000",
 					n, status.DBSize/1e6, rate)))
 			}
-			if text, due := pace.Text(read, status.DBSize); due && r.onWait != nil {
-				r.onWait(progress.Wait{For: "the database of a member", Cause: text})
-			}
+			r.showProgress(pace.Text(read, status.DBSize))
 		},
 	}, r.log)
 	// Closing the stream also ends the watched context, so its end alone does not explain a failure.
@@ -176,6 +199,12 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 		err = context.Cause(watched)
 	}
 	return staged, err
+}
+
+func (r *reader) showProgress(text string, due bool) {
+	if due && r.onWait != nil {
+		r.onWait(progress.Wait{For: "the database of a member", Cause: text})
+	}
 }
 
 const (
