@@ -45,8 +45,6 @@ const (
 	maxNudges = 4
 	// slowStep is how long the first check may take before it is shown as a wait.
 	slowStep = time.Second
-	// hashTime limits a comparison; 1.25 GB take 0.8 s.
-	hashTime = time.Minute
 )
 
 // Options has the settings of a promotion.
@@ -96,6 +94,7 @@ type Promotion struct {
 	unlistedSince    time.Duration // the member list lacks the learner
 	voterDownSince   time.Duration // a voter that may run the learner's minor does not answer
 
+	backoff    hashBackoff
 	nudges     int
 	unanswered int    // promotion requests that failed
 	alone      bool   // ask only this member's own etcd

@@ -18,8 +18,10 @@ import (
 // verify compares the keys with those of voters that run the same minor of etcd, at a revision that
 // one of them has.
 func (p *Promotion) verify(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, hashTime)
-	defer cancel()
+	if p.opts.Clock() < p.backoff.until {
+		p.why = p.backoff.why
+		return nil
+	}
 	with, theirs, same, err := p.voterToCompare(ctx)
 	if err != nil {
 		return err
@@ -50,7 +52,7 @@ func (p *Promotion) verify(ctx context.Context) error {
 		p.compared = true
 		return nil
 	}
-	return p.compareHashes(ctx, same, theirs.Revision)
+	return p.compareWithin(ctx, hashLimit(max(own.DBSize, theirs.DBSize)), same, theirs.Revision)
 }
 
 // compareHashes compares the learner's keys with those of several voters, because its database may
@@ -75,7 +77,7 @@ func (p *Promotion) compareHashes(ctx context.Context, voters []etcdclient.Membe
 	here.PeerURLs = slices.Concat(here.PeerURLs, etcdconf.LocalURLs(p.opts.Etcd.PeerListeners()))
 	members := append([]etcdclient.Member{here}, voters...)
 	hashes, err := comparableHashes(ctx, peers, members, revision)
-	if hashes == nil && exit.Refusal(err) == nil {
+	if hashes == nil && exit.Refusal(err) == nil && ctx.Err() == nil {
 		hashes, err = comparableHashes(ctx, peers, members, etcdclient.Latest)
 	}
 	if hashes == nil {

@@ -1,0 +1,61 @@
+package promotion
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+)
+
+const (
+	// A comparison may take hashTime, and hashTimeGB more for each gigabyte of the database. Three busy
+	// members need about a third of that.
+	hashTime   = time.Minute
+	hashTimeGB = time.Minute
+	// maxPauseFactor limits the pause after a failed comparison to a multiple of its duration. So a
+	// failure that costs the members nothing, such as a closed port, is always retried soon.
+	maxPauseFactor = 16
+)
+
+// hashLimit is the time limit for a comparison of databases of size bytes.
+func hashLimit(size int64) time.Duration {
+	return (hashTime + time.Duration(float64(hashTimeGB)*float64(size)/1e9)).Round(time.Second)
+}
+
+// hashBackoff delays the comparison after one without a result. Each hash stalls its member, and etcd
+// finishes it even if the request was canceled.
+type hashBackoff struct {
+	pause time.Duration
+	until time.Duration // since boot
+	why   reason        // of the last failure
+}
+
+// failed doubles the pause, which is at least as long as the failed comparison.
+func (b *hashBackoff) failed(began, now time.Duration, why reason) {
+	took := now - began
+	b.pause = min(max(2*b.pause, took), maxPauseFactor*took)
+	b.until = now + b.pause
+	b.why = why
+}
+
+// compareWithin is compareHashes with a time limit. It starts a pause if there is no result.
+func (p *Promotion) compareWithin(ctx context.Context, limit time.Duration, voters []etcdclient.Member, revision int64) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	began := p.opts.Clock()
+	err := p.compareHashes(limited, voters, revision)
+	if p.compared {
+		return err
+	}
+	if failure, ok := errors.AsType[*etcdclient.Error](err); ok {
+		p.why = requestFailed(failure)
+		if limited.Err() != nil && ctx.Err() == nil {
+			p.why.cause = "comparing the keys took more than " + limit.String()
+			p.why.hint = "check that member's load, and that its peer port is reachable"
+			err = nil
+		}
+	}
+	p.backoff.failed(began, p.opts.Clock(), p.why)
+	return err
+}
