@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -149,11 +151,26 @@ func TestHash(t *testing.T) {
 		status int
 		text   string
 	}{
-		{http.StatusBadRequest, "mvcc: required revision has been compacted"}, {http.StatusInternalServerError, ""}, {http.StatusOK, "no JSON"},
+		{http.StatusBadRequest, "mvcc: required revision has been compacted"},
+		{http.StatusInternalServerError, ""},
+		{http.StatusBadGateway, `{"message":"no upstream"}`}, // As the hash 0, this would remove a learner.
+		{http.StatusOK, "no JSON"},
 	} {
 		status, answer = bad.status, bad.text
 		if _, err := p.Hash(t.Context(), m, 2); ReasonOf(err) != Unreachable {
 			t.Errorf("HTTP %d %q: %v", bad.status, bad.text, err)
 		}
+	}
+}
+
+func TestIdentifyNamesTheUnreadableFile(t *testing.T) {
+	dir := t.TempDir()
+	access := Access{CertFile: filepath.Join(dir, "client.crt"), KeyFile: filepath.Join(dir, "missing.key")}
+	if err := os.WriteFile(access.CertFile, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := access.Identify(t.Context(), "https://"+freeport.Addr(t))
+	if ReasonOf(err) != Denied || !strings.Contains(err.Error(), "cannot use "+access.KeyFile) {
+		t.Errorf("got %v", err)
 	}
 }

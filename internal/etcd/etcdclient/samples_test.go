@@ -9,6 +9,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 )
 
 // indexServer is member 1, which reports the given indexes.
@@ -65,6 +67,53 @@ func TestAppliedIndexAfterASnapshot(t *testing.T) {
 		s, err := clientOf(t, url).StatusOf(t.Context(), Member{ID: 1, ClientURLs: []string{url}})
 		if err != nil || s.Applied != tt.want {
 			t.Errorf("%s: got %d, %v, want %d", name, s.Applied, err, tt.want)
+		}
+	}
+}
+
+// A missing metric is an error, because 0 would mean no leader, no quota or an empty log.
+func TestSingleMetrics(t *testing.T) {
+	const format = "etcd_server_has_leader %s\netcd_server_quota_backend_bytes %s\netcd_server_proposals_applied_total %s\n"
+	for name, tt := range map[string]struct {
+		page    string
+		leader  bool
+		quota   int64
+		applied uint64
+		fails   bool
+	}{
+		"large numbers":   {page: fmt.Sprintf(format, "1", "8.589934592e+09", "1.2e+06"), leader: true, quota: 8 << 30, applied: 1200000},
+		"no quota":        {page: fmt.Sprintf(format, "0", "-1", "0")},
+		"another program": {page: "go_goroutines 8\n", fails: true},
+		"a web page":      {page: "<html></html>\n", fails: true},
+		"truncated":       {page: fmt.Sprintf(format, "1", "1", "1") + "etcd_server_id{serv", fails: true},
+	} {
+		url := serveMember(t, indexServer{}, tt.page)
+		client := clientOf(t, url)
+		if got, err := (Access{}).HasLeader(t.Context(), url); got != tt.leader || (err != nil) != tt.fails {
+			t.Errorf("%s: HasLeader is %t, %v", name, got, err)
+		}
+		if got, err := client.Quota(t.Context(), url); got != tt.quota || (err != nil) != tt.fails {
+			t.Errorf("%s: Quota is %d, %v", name, got, err)
+		}
+		if got, err := client.Applied(t.Context(), url); got != tt.applied || (err != nil) != tt.fails {
+			t.Errorf("%s: Applied is %d, %v", name, got, err)
+		}
+	}
+}
+
+// A member that is down must not be reported as one with wrong metrics.
+func TestMetricsOfAnUnreachableMember(t *testing.T) {
+	url := "http://" + freeport.Addr(t)
+	client := clientOf(t, url)
+	errs := map[string]error{}
+	_, errs["Peers"] = client.Peers(t.Context(), url)
+	_, errs["Quota"] = client.Quota(t.Context(), url)
+	_, errs["Applied"] = client.Applied(t.Context(), url)
+	_, errs["Acknowledged"] = client.Acknowledged(t.Context(), url, 1)
+	_, errs["HasLeader"] = Access{}.HasLeader(t.Context(), url)
+	for request, err := range errs {
+		if ReasonOf(err) != Unreachable {
+			t.Errorf("%s: %v", request, err)
 		}
 	}
 }

@@ -252,3 +252,24 @@ func TestOpenPeerPortsWithoutLogin(t *testing.T) {
 		}
 	}
 }
+
+// deniesList accepts a connection, but lists its members only for a user.
+type deniesList struct{ Cluster }
+
+func (deniesList) Close() error { return nil }
+
+func (deniesList) List(context.Context) (etcdclient.List, error) { return etcdclient.List{}, noUser() }
+
+// An empty list would lead to the advice to add every member again.
+func TestFailedListIsNotAnEmptyCluster(t *testing.T) {
+	t.Parallel()
+	o := healthySurvey().Options
+	o.Connect = func() (Cluster, error) { return deniesList{}, nil }
+	r, err := Compare(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Members[0].State != NotAsked || exit.ReasonOf(r.Err()) != exit.ReasonAccess {
+		t.Errorf("state %q: %v", r.Members[0].State, r.Err())
+	}
+}

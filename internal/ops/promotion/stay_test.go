@@ -72,3 +72,15 @@ func TestStayRemembersADifference(t *testing.T) {
 		}
 	})
 }
+
+func TestStayReportsAnInterruptedPromotion(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := Stay(ctx, zap.NewNop(), func() error {
+		cancel()
+		return ctx.Err()
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the promotion's error", err)
+	}
+}

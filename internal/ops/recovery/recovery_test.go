@@ -384,3 +384,16 @@ func TestV2KeysOnDisk(t *testing.T) {
 		t.Error("no warning about the v2 keys")
 	}
 }
+
+// The first node of a cluster that has grown still lists only itself. It must not recover alone.
+func TestStaleInitialClusterStopsARecovery(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 3)[0]
+	must(t, n.plan(t).Apply(t.Context(), zap.NewNop()))
+	node := n.config(t, labTime)
+	node.Etcd.InitialCluster = n.name + "=" + n.members[0].PeerURLs[0]
+	node.Discovery.List = n.members[:1]
+	node.Discovery.Size = 1
+	_, err := Run(t.Context(), Options{Node: node, OnSurvey: func(Survey) {}})
+	clustertest.WantRefusal(t, err, exit.Config, "", staticSource(n.state(t).Members))
+}

@@ -17,3 +17,15 @@ func TestEndpointsOfBareName(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// Each request to a host that is down takes until its timeout.
+func TestUnreachableVoterIsAskedOnceInAPoll(t *testing.T) {
+	const failures = 100
+	a, f := lostVoter(t)
+	f.Unreachable[1] = failures
+	a.poll(t)
+	a.poll(t)
+	if asked := failures - f.Unreachable[1]; asked != 2 {
+		t.Errorf("%d requests in two polls", asked)
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -21,6 +23,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
@@ -340,5 +343,28 @@ func TestTaken(t *testing.T) {
 		if got, ok := Taken("s3://b/p/" + name); !got.Equal(want) || ok == want.IsZero() {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
+	}
+}
+
+func TestCheckOfAMissingDirectory(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "unmounted")
+	_, err := Local(dir+"/").Check(t.Context(), CheckOptions{})
+	if exit.ReasonOf(err) != exit.ReasonBackupMissing {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Skipping through a large packed file can take minutes.
+func TestSkippingEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	const offset = 64 << 20
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	file := &clustertest.Endless{}
+	pages := &pageReader{ctx: ctx, stream: progress.Reader{ReadCloser: io.NopCloser(file), OnData: cancel}}
+	_, err := pages.ReadAt(make([]byte, 1), offset)
+	if !errors.Is(err, context.Canceled) || file.Offset >= offset {
+		t.Errorf("got %v after %d bytes", err, file.Offset)
 	}
 }
