@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -118,6 +119,26 @@ func TestSnapshotUnreadable(t *testing.T) {
 	}
 	n := newLab(t, 1).nodes(t)[0]
 	n.start(t, with(r)).refused(exit.Write, "snapshot-unreadable", r.Name+" failed at byte 9000: input/output error")
+}
+
+func TestRefusedRestoreNamesATypedFlag(t *testing.T) {
+	t.Parallel()
+	origin := released(t)
+	origin.editMembers(t, func(tx *bolt.Tx, _ []byte) error {
+		return tx.Bucket(schema.Cluster.Name()).Put(schema.ClusterClusterVersionKeyName, []byte("3.5.0"))
+	})
+	snapshot := snapshotOf(t, origin)
+	for _, version := range []string{"3.4.37", "3.7.3"} {
+		for _, typed := range []bool{false, true} {
+			_, err := newLab(t, 1).node(t, "m1").start(t, with(snapshot), func(c *Config) {
+				c.EtcdVersion = version
+				c.VersionTyped = typed
+			}).end()
+			if exit.ReasonOf(err) != exit.ReasonSnapshotVersion || strings.Contains(exit.Describe(err).Hints[0], "--etcd-version") != typed {
+				t.Errorf("etcd %s, typed is %t: %v", version, typed, err)
+			}
+		}
+	}
 }
 
 type readerFunc func([]byte) (int, error)

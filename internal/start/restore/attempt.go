@@ -46,10 +46,11 @@ func New(config *Config) State {
 // Node is what an attempt needs from the agent.
 type Node struct {
 	Peers
-	Etcd        *etcdconf.Config
-	EtcdVersion string // "" if unknown
-	Dir         seed.Spec
-	Log         *zap.Logger
+	Etcd         *etcdconf.Config
+	EtcdVersion  string // "" if unknown
+	VersionTyped bool   // EtcdVersion is a number in --etcd-version.
+	Dir          seed.Spec
+	Log          *zap.Logger
 	// WhileProgressing returns a context that outlasts --timeout as long as moved is called.
 	WhileProgressing func(context.Context) (reading context.Context, moved, end func())
 	Stage            func(context.Context, seed.Snapshot) (*seed.Staged, error)
@@ -251,7 +252,7 @@ func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
 	refuse := func(cause, hint string) error {
 		return &exit.Error{
 			Status: exit.Config, Reason: exit.ReasonSnapshotVersion, Msg: origin + ", and etcd " + a.EtcdVersion + " " + cause,
-			Details: details, Note: nothingSeeded, Hints: []string{hint},
+			Details: details, Note: nothingSeeded, Hints: etcdconf.VersionHints(a.EtcdVersion, a.VersionTyped, hint),
 		}
 	}
 	switch {
