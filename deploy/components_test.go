@@ -101,3 +101,18 @@ func TestDocumentedPolicyAdmitsTheCronJobs(t *testing.T) {
 		}
 	}
 }
+
+// Many clusters have their name server on the node, or in pods with other labels than kube-dns.
+func TestPoliciesAllowAnyNameServer(t *testing.T) {
+	t.Parallel()
+	documented := yamlBlocks(t, "kubernetes/NETWORK.md")["NetworkPolicy (*)"][0]
+	for name, policy := range map[string]any{
+		"the page":  parse(t, documented),
+		"the chart": chart(t, "--set", "networkPolicy.enabled=true")["NetworkPolicy etcd/etcd"],
+	} {
+		rule := get(policy, "spec", "egress", 1)
+		if get(rule, "ports", 0, "port") != 53 || get(rule, "to") != nil {
+			t.Errorf("%s has the rule %v, want port 53 at any destination", name, rule)
+		}
+	}
+}
