@@ -31,7 +31,10 @@ func TestChartProductionValues(t *testing.T) {
 		"containers/scale-down/args":  "[members, remove, --down-to=3, --timeout=4m, --if-exists=etcd-client.etcd.svc.cluster.local]",
 		"volumes/tls/secret/optional": "true", "volumes/root-password/secret/optional": "true",
 	})
-	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{"volumes/tls/secret/optional": "null"})
+	expect(t, podSpec(all["StatefulSet etcd/etcd"]), map[string]string{
+		"volumes/tls/secret/optional":                        "null",
+		"containers/etcd/readinessProbe/initialDelaySeconds": "30",
+	})
 
 	// Helm can see that this upgrade renames the StatefulSet, which deletes the old one.
 	renamed := mustUpgrade(t, all, "helm", "-f", production, "--set", withEncryption,

@@ -161,8 +161,8 @@ func TestRecoveryChart(t *testing.T) {
 	const ns, section = "etcd", "The quorum is lost"
 	useHelm4(t)
 	readme := read(t, "deploy/helm/README.md")
-	helm(t, ns, "install etcd deploy/helm --set etcdinit.replaceAfter=5s,defrag.enabled=true,defrag.minFree=1B "+
-		production(t, readme)+noPause)
+	install := edit(t, readme.blocks["For production"][2], "-f production.yaml", production(t, readme))
+	must(t, "%s --set etcdinit.replaceAfter=5s,defrag.enabled=true,defrag.minFree=1B", install+noPause)
 	allReady(t, ns, 3, 4*time.Minute)
 	c := connectToProduction(t)
 	c.fill(t, 100)
@@ -186,7 +186,7 @@ func TestRecoveryChart(t *testing.T) {
 
 	c.during(t, "a restart and a lost volume, with the values still in place", func() {
 		deletePods(t, ns, "etcd-1")
-		allReady(t, ns, 3, time.Minute)
+		allReady(t, ns, 3, 2*time.Minute)
 		loseVolume(t, ns, "etcd-0")
 		c.voters(t, 3, "etcd-0", after)
 		allReady(t, ns, 3, 2*time.Minute)

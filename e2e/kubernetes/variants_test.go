@@ -272,6 +272,7 @@ func TestHelm(t *testing.T) {
 	}
 	readme.elsewhere("For production", 0) // TestProductionWithArgo
 	readme.elsewhere("For production", 1)
+	readme.elsewhere("For production", 2) // TestRecoveryChart
 	for n := range 3 {
 		readme.elsewhere("The quorum is lost", n) // TestRecoveryChart
 	}

@@ -3,6 +3,10 @@
 # commands that create the Secrets. Change the lines that are marked.
 members: 3
 
+# An automatic drain does not wait between nodes. This delay holds the next eviction back until DNS
+# caches have the new pod's address. It also slows rollouts, so give Helm --timeout 15m.
+readinessInitialDelaySeconds: 30
+
 etcdinit:
   ifRunning: replace
 
