@@ -18,6 +18,13 @@ const everyMinute = `patches:
   patch: '[{"op": "replace", "path": "/spec/schedule", "value": "* * * * *"}]'
 `
 
+// anotherUser has more patches for that list. They change the user as the README describes.
+const anotherUser = `- target: {kind: StatefulSet, name: etcd}
+  patch: '[{"op": "replace", "path": "/spec/template/spec/securityContext/runAsUser", "value": 1000}]'
+- target: {kind: CronJob, name: etcd-backup}
+  patch: '[{"op": "replace", "path": "/spec/jobTemplate/spec/template/spec/securityContext/runAsUser", "value": 1000}]'
+`
+
 // drill writes, lets the schedule save, destroys the volumes of all members, and reads everything back.
 // The function destroy also starts the unchanged configuration again.
 func drill(t *testing.T, ns, password string, destroy func()) *client {
@@ -136,7 +143,7 @@ func TestDrillKustomize(t *testing.T) {
 	}
 }
 
-// TestDrillKustomizeVolume saves encrypted snapshots to a claim, with one container for each member.
+// TestDrillKustomizeVolume saves encrypted snapshots to a claim as user 1000, with one container for each member.
 func TestDrillKustomizeVolume(t *testing.T) {
 	t.Parallel()
 	const ns = "drill-volume"
@@ -153,7 +160,7 @@ components: [../components/backup-volume, ../components/backup-restore, ../compo
 configMapGenerator:
 - {name: etcd-backup, literals: [age-recipient=`+recipient+`, `+literals+`], options: {disableNameSuffixHash: true}}
 transformers: [../parameters]
-`+everyMinute))
+`+everyMinute+anotherUser))
 	}
 	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
@@ -192,7 +199,7 @@ func TestDrillChart(t *testing.T) {
 	needsUser(t, ns, "etcd-0")
 }
 
-// TestDrillChartVolume saves to a claim. A claim that has lost its directory is not taken for an empty one.
+// TestDrillChartVolume saves to a claim as user 1000. A claim that has lost its directory is not taken for an empty one.
 func TestDrillChartVolume(t *testing.T) {
 	t.Parallel()
 	const ns = "drill-chart-volume"
@@ -201,7 +208,7 @@ func TestDrillChartVolume(t *testing.T) {
 	must(t, "chmod g-s %s", volume) // as on NFS: a directory that the kubelet creates is not the pods'
 	t.Cleanup(func() { must(t, "chmod g+s %s", volume) })
 	helm(t, ns, "install etcd deploy/helm --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
-		"backup.schedule='* * * * *'")
+		"backup.schedule='* * * * *',podSecurityContext.runAsUser=1000")
 	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
 
 	scheduled(t, ns)
