@@ -87,12 +87,12 @@ func TestSnippets(t *testing.T) {
 	}
 }
 
-// patched applies patches to a manifest with kustomize.
+// patched applies patches to a manifest with kustomize. Each gets a target, as the pages ask.
 func patched(t *testing.T, manifest string, patches ...string) map[string]object {
 	t.Helper()
 	text := "namespace: own\nresources: [own.yaml]\npatches:\n"
 	for _, patch := range patches {
-		text += fmt.Sprintf("- patch: %q\n", patch)
+		text += fmt.Sprintf("- target: {kind: %s, name: etcd}\n  patch: %q\n", get(parse(t, patch), "kind"), patch)
 	}
 	return kustomizeFiles(t, map[string]string{"own.yaml": manifest, "kustomization.yaml": text})
 }
@@ -128,26 +128,53 @@ func yamlBlocks(t *testing.T, path string) map[string][]string {
 	return blocks
 }
 
-// The patch for a chart keeps etcd's flags and its liveness probe, and replaces its startup probe.
+// The patches for a chart fit any namespace. They keep etcd's flags and its liveness probe, replace its startup
+// probe, and leave the Service alone.
 func TestRunningStatefulSetPatch(t *testing.T) {
-	const chart = `{apiVersion: v1, kind: Service, metadata: {name: etcd}}
+	const chart = `{apiVersion: v1, kind: Service, metadata: {name: etcd, namespace: own}, spec: {clusterIP: None}}
 ---
-{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}, spec: {template: {spec: {containers: [
-  {name: etcd, command: [etcd, --data-dir=/data], startupProbe: {tcpSocket: {port: 2379}}, livenessProbe: {tcpSocket: {port: 2379}}}]}}}}`
+{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd, namespace: own}, spec: {template: {spec: {containers: [
+  {name: sidecar, command: [sleep]},
+  {name: etcd, %s, startupProbe: {tcpSocket: {port: 2379}}, livenessProbe: {tcpSocket: {port: 2379}}}]}}}}`
+	const operations = "  patch: |\n"
 	blocks := yamlBlocks(t, "../docs/add-to-running-statefulset.md")
-	all := kustomizeFiles(t, map[string]string{
-		"kustomization.yaml": "namespace: own\nresources: [chart.yaml]\n" + blocks["A chart without hooks"][0],
-		"chart.yaml":         chart,
-		"prepare.yaml":       blocks["Prepare the StatefulSet"][0],
-		"etcdinit.yaml":      blocks["Add the prefix"][0],
-	})
-	for field, want := range map[string]string{
-		"command":       "[/opt/etcdinit/etcdinit exec --timeout=0 --log-format=console -- etcd --data-dir=/data]",
-		"startupProbe":  "map[failureThreshold:1800 httpGet:map[path:/readyz port:2379] periodSeconds:2]",
-		"livenessProbe": "map[tcpSocket:map[port:2379]]",
+	addCommand := "    " + blocks["A Helm chart"][1] + "\n"
+	for _, tt := range []struct{ name, fields, firstOperation, afterPrefix, args string }{
+		{"a command", "command: [etcd, --data-dir=/data]", "", "etcd, --data-dir=/data", "null"},
+		{"no command", "args: [--data-dir=/data]", addCommand, "etcd", "[--data-dir=/data]"},
+		{"the program in args", "args: [etcd]", strings.Replace(addCommand, "[etcd]", "[]", 1), "", "[etcd]"},
 	} {
-		if got := fmt.Sprint(get(all["StatefulSet own/etcd"], "spec", "template", "spec", "containers", 0, field)); got != want {
-			t.Errorf("%s is %s, want %s", field, got, want)
+		t.Run(tt.name, func(t *testing.T) {
+			all := kustomizeFiles(t, map[string]string{
+				"kustomization.yaml": strings.Replace(blocks["A Helm chart"][0], operations, operations+tt.firstOperation, 1),
+				"rendered.yaml":      fmt.Sprintf(chart, tt.fields),
+				"prepare.yaml":       blocks["Prepare the StatefulSet"][1],
+				"etcdinit.yaml":      blocks["Add the prefix"][0],
+			})
+			expect(t, all["Service own/etcd"], map[string]string{"spec": "{clusterIP: None}"})
+			expect(t, all["StatefulSet own/etcd"], map[string]string{"spec/podManagementPolicy": "Parallel"})
+			expect(t, at(podSpec(all["StatefulSet own/etcd"]), "containers"), map[string]string{
+				"etcd/command":       "[/opt/etcdinit/etcdinit, exec, --timeout=0, --log-format=console, --, " + tt.afterPrefix + "]",
+				"etcd/args":          tt.args,
+				"etcd/startupProbe":  "{httpGet: {path: /readyz, port: 2379}, periodSeconds: 2, failureThreshold: 1800}",
+				"etcd/livenessProbe": "{tcpSocket: {port: 2379}}",
+				"sidecar":            "{name: sidecar, command: [sleep]}",
+			})
+		})
+	}
+}
+
+// A block that is merged into the reader's StatefulSet chooses no listener, scheme, user or group.
+func TestStatefulSetBlocksKeepTheReadersSettings(t *testing.T) {
+	setting := regexp.MustCompile(`(?i)listen.[\w-]+.urls|https?://|(runAsUser|runAsGroup|fsGroup): \d+`)
+	for _, page := range []string{"add-to-statefulset.md", "add-to-running-statefulset.md", "operations-kubernetes.md"} {
+		for _, block := range pagetest.Read(t, "../docs/"+page).All("yaml") {
+			if strings.Contains(block.Text, "kind: CronJob") { // It is a new object.
+				continue
+			}
+			if found := setting.FindAllString(block.Text, -1); found != nil {
+				t.Errorf("%s sets %q under %q", page, found, block.Heading)
+			}
 		}
 	}
 }
@@ -169,7 +196,8 @@ func TestOwnStatefulSetPatches(t *testing.T) {
 	blocks := yamlBlocks(t, "../docs/add-to-statefulset.md")
 
 	t.Run("the port's protocol", func(t *testing.T) {
-		const own = "{apiVersion: v1, kind: Service, metadata: {name: etcd}, spec: {ports: [{name: peer, port: 2380, protocol: TCP}]}}"
+		const own = "{apiVersion: v1, kind: Service, metadata: {name: etcd, namespace: own}, " +
+			"spec: {ports: [{name: peer, port: 2380, protocol: TCP}]}}"
 		block := blocks["The Service"][0]
 		for want, patch := range map[string]string{
 			"peer":        block,
@@ -183,7 +211,7 @@ func TestOwnStatefulSetPatches(t *testing.T) {
 	})
 
 	t.Run("the order of init containers", func(t *testing.T) {
-		const own = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd}, " +
+		const own = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd, namespace: own}, " +
 			"spec: {template: {spec: {initContainers: [{name: chown, image: busybox}]}}}}"
 		const ours = "      - name: etcdinit\n"
 		for want, first := range map[string]string{

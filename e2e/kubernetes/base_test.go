@@ -239,7 +239,8 @@ func TestBase(t *testing.T) {
 			readme.elsewhere("Backups", n)                              // TestDrillKustomize
 			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
 		}
-		operations.elsewhere("Fewer members", 0) // TestHeal
+		operations.elsewhere("Fewer members", 0)                // TestHeal
+		operations.elsewhere("Restore your own StatefulSet", 0) // TestOwnChart
 		operations.complete(t)
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)

@@ -3,10 +3,10 @@
 package kubernetes
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,30 +14,48 @@ import (
 )
 
 // saveOwn runs the manual's CronJob once, with the reader's values, and looks for the snapshot on its volume.
+// That volume ignores fsGroup.
 func saveOwn(t *testing.T, ns string, values *strings.Replacer) {
 	t.Helper()
+	const field = "{.spec.template.spec.containers[0].securityContext.runAsUser}"
+	user := must(t, "kubectl -n %s get statefulset etcd -o jsonpath='%s'", ns, field)
+	user = cmp.Or(user, "65532") // etcd's images run as root.
 	cronJob := read(t, operationsPage).snippet(t, "Back up your own StatefulSet", 0)
-	volume := must(t, `kubectl -n %[1]s apply -f - >&2 <<'END'
-%[2]s---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: etcd-backup}
-spec: {accessModes: [ReadWriteOnce], storageClassName: own, resources: {requests: {storage: 1Gi}}}
-END
-kubectl -n %[1]s create job now --from=cronjob/etcd-backup >&2
-kubectl -n %[1]s wait job/now --for=condition=complete --timeout=3m >&2
-kubectl -n %[1]s get pvc etcd-backup -o jsonpath='{.spec.volumeName}'`, ns, values.Replace(cronJob))
-	dir, _ := work(t)
-	saved, err := filepath.Glob(filepath.Join(dir, "pv", strings.TrimPrefix(volume, "pv-"), "*.db"))
+	cronJob = strings.ReplaceAll(cronJob, etcdUID, user)
+	volume := sharedClaim(t, ns, "etcd-backup")
+	must(t, "chown %s %s", user, volume)
+	t.Cleanup(func() { must(t, "chown 0 %s", volume) })
+	must(t, `kubectl -n %[1]s apply -f - <<'END'
+%[2]sEND
+kubectl -n %[1]s create job now --from=cronjob/etcd-backup
+kubectl -n %[1]s wait job/now --for=condition=complete --timeout=3m`, ns, values.Replace(cronJob))
+	saved, err := filepath.Glob(filepath.Join(volume, "*.db"))
 	if err != nil || len(saved) == 0 {
 		t.Errorf("no snapshot on the volume %s: %v", volume, err)
+	}
+}
+
+// restoreOwn follows the manual, which destroys all data volumes. apply adds the manual's block to the manifest.
+func (c *client) restoreOwn(t *testing.T, apply func(block string)) {
+	t.Helper()
+	const section = "Restore your own StatefulSet"
+	operations := read(t, operationsPage)
+	before := c.voters(t, 3, "", memberList{})
+	oldPods := pods(t, c.ns)
+	apply(operations.snippet(t, section, 0))
+	operations.runIn(t, c.ns, section, 0)
+	allReady(t, c.ns, 3, 5*time.Minute)
+	restarted(t, c.ns, oldPods)
+	c.verify(t)
+	if after := c.voters(t, 3, "", memberList{}); after.Header.ClusterID == before.Header.ClusterID {
+		t.Errorf("the cluster ID is still %x: the volumes were not destroyed", after.Header.ClusterID)
 	}
 }
 
 // recoverOwn destroys two volumes of three, and follows the manual. apply adds patches to the manifest.
 func (c *client) recoverOwn(t *testing.T, apply func(patches ...string)) {
 	t.Helper()
-	const section, placeholder = "Recover your own StatefulSet", "        # etcd's arguments\n"
+	const section = "Recover your own StatefulSet"
 	operations := read(t, operationsPage)
 	spec := readPodSpec(t, c.ns)
 	etcd := spec.Containers[0]
@@ -45,8 +63,8 @@ func (c *client) recoverOwn(t *testing.T, apply func(patches ...string)) {
 		container("copy-program", etcd.fields("securityContext", "resources")),
 		container("recovery", etcd.fields("securityContext", "resources", "image", "env", "volumeMounts")))
 	restart := func(moreArguments string) string {
-		arguments := indent(spec.rescueArguments(t) + moreArguments)
-		apply(edit(t, operations.snippet(t, section, 0), placeholder, arguments), copied)
+		arguments := indent(spec.copyEtcdArguments(t) + moreArguments)
+		apply(edit(t, operations.snippet(t, section, 0), etcdArguments, arguments), copied)
 		return must(t, "%s", strings.ReplaceAll(operations.blocks["The quorum is lost"][0], "-n etcd ", "-n "+c.ns+" "))
 	}
 
@@ -120,23 +138,18 @@ func (c containerSpec) words(t *testing.T) []string {
 	return all
 }
 
-// rescueArguments returns those of etcd's arguments that the manual lists for rescue, as a YAML list.
-func (s podSpec) rescueArguments(t *testing.T) string {
+// copyEtcdArguments returns all of etcd's arguments as a YAML list.
+func (s podSpec) copyEtcdArguments(t *testing.T) string {
 	t.Helper()
 	words := s.InitContainers[0].words(t)
-	if !slices.Contains(words, "init") {
+	first := slices.Index(words, "--discovery-srv=etcd")
+	if first < 0 {
 		words = s.Containers[0].words(t)
+		first = slices.Index(words, "--") + 2 // etcd's program follows the prefix.
 	}
-	known := regexp.MustCompile(`^--(name|\w+-dir|[\w-]+-(peer|client)-urls|initial-cluster|discovery-srv|[\w-]+-file|[\w-]+-cert-auth)`)
 	var list strings.Builder
-	keep := false
-	for _, word := range words {
-		if strings.HasPrefix(word, "--") { // Any other word is the value of the flag before it.
-			keep = known.MatchString(word)
-		}
-		if keep {
-			fmt.Fprintf(&list, "- %q\n", word)
-		}
+	for _, word := range words[first:] {
+		fmt.Fprintf(&list, "- %q\n", word)
 	}
 	return list.String()
 }

@@ -20,7 +20,7 @@ func TestOwnLife(t *testing.T) {
 	running.Go(func() { t.Run("shell", lifeWithShellAndHook) })
 	for _, s := range []shape{
 		{name: "args", domain: "etcd", checksFirst: true},
-		{name: "ordered", domain: "etcd.ordered", checksFirst: true, fromChart: true},
+		{name: "ordered", domain: "etcd.ordered", checksFirst: true},
 		{name: "mutual-tls", domain: "etcd.mutual-tls.svc.cluster.local", hasTLS: true},
 		{name: "bare-names", domain: "etcd", grows: true},
 	} {
@@ -40,7 +40,12 @@ func lifeFromSRV(t *testing.T) {
 			"/data", "/var/run/etcd",
 			"port: 2380}", "port: 2380, protocol: TCP}",
 			"--size=3", fmt.Sprintf("--size=%d", size),
-			otherArguments, indent("- --initial-cluster-token=running\n- --listen-metrics-urls=http://0.0.0.0:8080\n"),
+			etcdArguments, indent(`- --data-dir=/var/run/etcd/etcd
+- --initial-cluster-token=running
+- --listen-peer-urls=http://0.0.0.0:2380
+- --listen-client-urls=http://0.0.0.0:2379
+- --listen-metrics-urls=http://0.0.0.0:8080
+`),
 		)
 		manifest := edit(t, testdata(t, "shell.yaml"), `replicas: 3`, fmt.Sprintf("replicas: %d", size))
 		applyPatched(t, ns, manifest, values, blocks)
@@ -92,7 +97,7 @@ func lifeFromSRV(t *testing.T) {
 	})
 	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
 	c.step(t, "the lines are taken out", 3, func() {
-		kept := edit(t, manual.boot, `(?s)      initContainers:.*`, "")
+		kept := edit(t, manual.boot, `(?s)  template:.*`, "")
 		apply(3, manual.service, kept, manual.etcdFlags)
 	})
 	wantNoInitContainers(t, ns)
@@ -100,7 +105,7 @@ func lifeFromSRV(t *testing.T) {
 }
 
 // step makes a change while the client writes. The cluster must keep its quorum and its ID, and no container
-// of a replaced pod may have failed.
+// of a new pod may have failed.
 func (c *client) step(t *testing.T, what string, size int, change func()) {
 	t.Helper()
 	var before memberList
@@ -116,8 +121,7 @@ func (c *client) step(t *testing.T, what string, size int, change func()) {
 		}
 	}).keptQuorum(t)
 	for name, p := range pods(t, c.ns) {
-		// An additional pod may exit while the cache still denies its name, as the manual says.
-		if old, existed := oldPods[name]; !existed || p.Metadata.UID == old.Metadata.UID {
+		if p.Metadata.UID == oldPods[name].Metadata.UID {
 			continue
 		}
 		for _, status := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {

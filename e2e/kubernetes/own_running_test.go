@@ -22,7 +22,6 @@ type shape struct {
 	name        string // of the file and of the namespace
 	domain      string // follows the pod's name in the member list
 	hasTLS      bool
-	fromChart   bool // it gets the prefix from the page's kustomize patch
 	checksFirst bool // it gets --if-running=replace in a second rollout
 	grows       bool
 }
@@ -46,7 +45,9 @@ func (s shape) life(t *testing.T) {
 	stock := c.voters(t, 3, "", memberList{})
 	stockPods := pods(t, ns)
 	c.step(t, "the preparation", 3, func() {
-		a.manual.kubectl(t, ns, "Prepare the StatefulSet", 0)
+		if must(t, "kubectl -n %s get statefulset etcd -o jsonpath='{.spec.podManagementPolicy}'", ns) != "Parallel" {
+			a.manual.kubectl(t, ns, "Prepare the StatefulSet", 0)
+		}
 		a.prepared = true
 		a.apply(t)
 	})
@@ -79,6 +80,10 @@ func (s shape) life(t *testing.T) {
 	*shrink = s.clientValues().Replace(*shrink)
 	if s.grows {
 		a.growAndShrink(t, c)
+		a.manual.elsewhere("Prepare the StatefulSet", 0) // the shapes with ordered pods
+		for n := range upgradeBlock + 1 {
+			a.manual.elsewhere(chartSection, n) // TestOwnChart
+		}
 		a.manual.complete(t)
 	} else {
 		a.manual.kubectl(t, ns, "Grow and shrink", 0) // It reaches the cluster, and finds nothing to remove.
@@ -105,7 +110,13 @@ func (a *adoption) boot(t *testing.T) *client {
 	a.apply(t)
 	allReady(t, a.name, 3, 5*time.Minute)
 	c := connectWith(t, a.name, config)
-	// Without a readiness probe, a pod is ready before its member has started.
+	c.awaitStockMembers(t)
+	return c
+}
+
+// awaitStockMembers waits until all three members have started. Without a readiness probe, a pod is ready sooner.
+func (c *client) awaitStockMembers(t *testing.T) {
+	t.Helper()
 	eventually(t, 5*time.Minute, "all members have published their client URLs", func() error {
 		list, err := c.list(t.Context())
 		if slices.ContainsFunc(list.Members, func(m member) bool { return len(m.ClientURLs) == 0 }) {
@@ -113,8 +124,7 @@ func (a *adoption) boot(t *testing.T) *client {
 		}
 		return err
 	})
-	allReady(t, a.name, 3, time.Minute)
-	return c
+	allReady(t, c.ns, 3, time.Minute)
 }
 
 func (a *adoption) growAndShrink(t *testing.T, c *client) {
@@ -137,7 +147,7 @@ func (a *adoption) apply(t *testing.T, more ...string) {
 		members = append(members, fmt.Sprintf("etcd-%[1]d=%[2]s://etcd-%[1]d.%[3]s:2380", i, a.scheme(), a.domain))
 	}
 	own := edit(t, testdata(t, "shapes/"+a.name+".yaml"), "MEMBER-LIST", strings.Join(members, ","))
-	if a.hasPrefix && !a.fromChart {
+	if a.hasPrefix {
 		words := strings.Join(prefixWords(t, a.flags...), "\n- ")
 		own = edit(t, own, "command:\n", "command:\n"+indent("- "+words+"\n"))
 	}
@@ -151,21 +161,14 @@ func (a *adoption) apply(t *testing.T, more ...string) {
 	}
 
 	patches := inlinePatches(own)
-	switch {
-	case a.hasPrefix && a.fromChart:
-		patches += strings.TrimPrefix(a.manual.snippet(t, "A chart without hooks", 0), "patches:\n")
-		for _, flag := range a.flags {
-			patches += "    - {op: add, path: /spec/template/spec/containers/0/command/2, value: " + flag + "}\n"
-		}
-	case a.hasProbe:
-		patches += "- path: prepare.yaml\n- path: etcdinit.yaml\n"
-	case a.prepared:
-		patches += "- path: prepare.yaml\n"
+	if a.prepared {
+		patches += inlinePatches(a.manual.yaml["Prepare the StatefulSet"]...)
+	}
+	if a.hasProbe {
+		patches += inlinePatches(lines)
 	}
 	applyFiles(t, a.name, patches+inlinePatches(more...), map[string]string{
-		"own.yaml":      edit(t, testdata(t, "shapes/common.yaml"), "replicas: 3", fmt.Sprint("replicas: ", a.size)),
-		"prepare.yaml":  a.manual.snippet(t, "Prepare the StatefulSet", 0),
-		"etcdinit.yaml": lines,
+		"own.yaml": edit(t, testdata(t, "shapes/common.yaml"), "replicas: 3", fmt.Sprint("replicas: ", a.size)),
 	})
 }
 
@@ -270,15 +273,14 @@ func lifeWithShellAndHook(t *testing.T) {
       - etcdctl member list | while IFS=', ' read -r id _ name _; do [ "$name" != "$HOSTNAME" ] || etcdctl member remove "$id"; done
 `))
 	manifest := testdata(t, "shell.yaml")
-	prepare := manual.snippet(t, "Prepare the StatefulSet", 0)
+	prepare := manual.snippet(t, "Prepare the StatefulSet", 1)
 	applyPatched(t, ns, manifest, strings.NewReplacer(), []string{prepare, hook})
 	allReady(t, ns, 3, 5*time.Minute)
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	before := c.awaitRollout(t, 3)
 
 	c.step(t, "the last run of the hook", 3, func() {
-		// Like the default, this wait outlasts the DNS cache, so the voters reach the pod at its first attempt to join.
-		prefix := strings.Join(prefixWords(t, "--if-running=replace", "--replace-after=35s"), " ")
+		prefix := strings.Join(prefixWords(t, "--if-running=replace", "--replace-after=10s"), " ")
 		etcd := readPodSpec(t, ns).Containers[0]
 		applyPatched(t, ns, edit(t, manifest, "exec etcd", "exec "+prefix+" etcd"), strings.NewReplacer(), []string{
 			prepare,

@@ -26,17 +26,18 @@ func readOwnPage(t *testing.T) ownPage {
 	const lostVolume, handoff = "Replace a lost volume", ` *- \{name: handoff.*\n`
 	p := ownPage{page: read(t, "docs/add-to-statefulset.md")}
 	p.service = p.snippet(t, "The Service", 0)
-	p.boot = p.snippet(t, "The init container", 0)
-	p.heal = p.snippet(t, lostVolume, 0)
+	p.boot = edit(t, p.snippet(t, "The init container", 0), etcdUID, "1001")
+	p.heal = edit(t, p.snippet(t, lostVolume, 0), etcdUID, "1001")
 	login := p.snippet(t, "Authentication", 0)
 	p.login = podPatch("initContainers", container("etcdinit", login), container("promote", login))
 
 	flags := container("etcd", "command: [etcd]\n"+p.snippet(t, "With flags only", 0))
+	flags = edit(t, flags, "SCHEME", "http")
 	p.etcdFlags = podPatch("containers", flags)
 	p.flagsBoot = edit(t, p.boot, ` *- --config-out.*\n|`+handoff, "")
 	p.flagsBoot = edit(t, p.flagsBoot, `(?s)      - name: etcd\n.*`, flags)
 	p.flagsHeal = edit(t, p.heal, handoff, "")
-	p.flagsHeal = edit(t, p.flagsHeal, ` *args: \[promote.*\n`, indent(p.snippet(t, lostVolume, 1)))
+	p.flagsHeal = edit(t, p.flagsHeal, ` *args: \[promote.*\n`, indent(podVariable+"args:\n- promote\n- --stay\n")+etcdArguments)
 	return p
 }
 
@@ -120,6 +121,10 @@ func TestOwnStatefulSet(t *testing.T) {
 		imageUser := podPatch("containers", container("etcd", "securityContext: null\n"))
 		c := bootOwn(t, "own-root", manual.service, boot, imageUser)
 		restartOwn(t, c)
+
+		saveOwn(t, c.ns, strings.NewReplacer())
+		capability := podPatch("initContainers", container("etcdinit", "securityContext: {capabilities: {add: [DAC_OVERRIDE]}}\n"))
+		c.restoreOwn(t, func(restore string) { applyOwn(t, c.ns, manual.service, boot, imageUser, restore, capability) })
 	})
 }
 
@@ -178,19 +183,24 @@ END
 done | kubectl apply -f -`, dir)
 }
 
-// applyOwn applies testdata/own.yaml with these patches. Where a patch has a comment for etcd's other
+// applyOwn applies testdata/own.yaml with these patches. Where a patch has a comment for etcd's
 // arguments, it gets all arguments of that file, including those that the page says to remove.
 func applyOwn(t *testing.T, ns string, patches ...string) {
 	t.Helper()
 	plain := testdata(t, "own.yaml")
 	arguments := strings.Join(regexp.MustCompile(`(?m)^ *- --.*\n`).FindAllString(plain, -1), "")
-	// The variable that those arguments use is copied.
-	env := podPatch("initContainers", container("etcdinit", "env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]\n"))
-	applyPatched(t, ns, plain, strings.NewReplacer(otherArguments, arguments), append(patches, env))
+	env := podPatch("initContainers", container("etcdinit", podVariable))
+	applyPatched(t, ns, plain, strings.NewReplacer(etcdArguments, arguments), append(patches, env))
 }
 
-// otherArguments is the line of the page's blocks that stands for the reader's own arguments.
-const otherArguments = "        # etcd's other arguments\n"
+const (
+	// etcdArguments is the line of the pages' blocks that stands for the reader's own arguments.
+	etcdArguments = "        # etcd's arguments\n"
+	// etcdUID stands for etcd's user in the pages' blocks.
+	etcdUID = "ETCD-UID"
+	// podVariable is the variable that the arguments of testdata/own.yaml use.
+	podVariable = "env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]\n"
+)
 
 func testdata(t *testing.T, name string) string {
 	t.Helper()

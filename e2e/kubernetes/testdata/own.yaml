@@ -23,6 +23,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: etcd}
     spec:
+      securityContext: {fsGroup: 1001}
       containers:
       - name: etcd
         image: gcr.io/etcd-development/etcd

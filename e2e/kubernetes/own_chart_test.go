@@ -1,0 +1,167 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// chartSection is the heading of the steps for somebody else's chart.
+const chartSection = "A Helm chart"
+
+// These are the positions of that section's shell blocks.
+const (
+	renderScriptBlock = iota
+	templateBlock
+	patchServiceBlock
+	upgradeBlock
+)
+
+// TestOwnChart adds the prefix to a release of testdata/ordered-chart with the page's post-renderer. The pods must
+// return after each mistake with Helm, and from a snapshot.
+func TestOwnChart(t *testing.T) {
+	withDNSCache(t)
+	ownVolumes(t)
+	for _, tool := range []string{"helm", "helm-4"} {
+		t.Run(tool, func(t *testing.T) {
+			t.Parallel()
+			r := newOwnRelease(t, tool)
+			c := r.install(t)
+			r.writePostRenderer(t)
+			if rendered := r.runBlock(t, templateBlock); !strings.Contains(rendered, "--timeout=0") {
+				t.Fatalf("the rendering lacks the prefix:\n%s", rendered)
+			}
+			c.step(t, "the prefix", 3, func() {
+				r.runBlock(t, patchServiceBlock)
+				r.manual.kubectl(t, r.ns, "Prepare the StatefulSet", 0)
+				r.runBlock(t, upgradeBlock)
+			})
+			r.survive(t, c, "helm rollback etcd 1")
+			r.survive(t, c, "helm upgrade etcd CHART -f values.yaml")
+			r.takeServiceFromHelm(t)
+			r.survive(t, c, "helm rollback etcd 1")
+
+			saveOwn(t, r.ns, strings.NewReplacer())
+			c.restoreOwn(t, func(block string) {
+				block = edit(t, block, "initContainers", "containers")
+				block = edit(t, block, "name: etcdinit", "name: etcd")
+				r.upgradeWithPatch(t, "StatefulSet", block)
+			})
+		})
+	}
+}
+
+// ownRelease is a release of testdata/ordered-chart, with its owner's working directory.
+type ownRelease struct {
+	manual        *page
+	tool, ns, dir string
+}
+
+func newOwnRelease(t *testing.T, tool string) ownRelease {
+	t.Helper()
+	r := ownRelease{manual: read(t, runningPage), tool: tool, ns: "own-" + tool, dir: t.TempDir()}
+	unrestrictedNamespace(t, r.ns)
+	if err := os.CopyFS(filepath.Join(r.dir, "chart"), os.DirFS("testdata/ordered-chart")); err != nil {
+		t.Fatal(err)
+	}
+	must(t, `install -m 0600 "$KUBECONFIG" %s/kubeconfig`, r.dir)
+	r.run(t, "kubectl config set-context --current --namespace "+r.ns)
+	return r
+}
+
+// script fills in the page's placeholders, and runs the commands with the owner's Helm, plugins and namespace.
+func (r ownRelease) script(commands string) string {
+	commands = strings.NewReplacer("CHART", "./chart", "VERSION", "0.1.0").Replace(commands)
+	if r.tool == "helm-4" {
+		commands = strings.ReplaceAll(commands, "--post-renderer etcd-patches/render", "--post-renderer etcd-patches")
+	}
+	return fmt.Sprintf("cd %s\nexport KUBECONFIG=$PWD/kubeconfig HELM_DATA_HOME=$PWD/helm PATH=$ETCDINIT_TOOLS_DIR/%s:$PATH\n%s",
+		r.dir, r.tool, commands)
+}
+
+func (r ownRelease) run(t *testing.T, commands string) string {
+	t.Helper()
+	return must(t, "%s", r.script(commands))
+}
+
+func (r ownRelease) runBlock(t *testing.T, n int) string {
+	t.Helper()
+	return r.run(t, r.manual.blocks[chartSection][n])
+}
+
+func (r ownRelease) write(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// install starts stock etcd, and returns a client of all three pods.
+func (r ownRelease) install(t *testing.T) *client {
+	t.Helper()
+	r.write(t, "values.yaml", "image: localhost/debian-layout:3.6\n")
+	r.run(t, "helm install etcd CHART -f values.yaml")
+	allReady(t, r.ns, 3, 5*time.Minute)
+	c := connect(t, r.ns, "", service("etcd-0.etcd", r.ns), service("etcd-1.etcd", r.ns), service("etcd-2.etcd", r.ns))
+	c.awaitStockMembers(t)
+	awaitMinReady(t, r.ns)
+	return c
+}
+
+func (r ownRelease) writePostRenderer(t *testing.T) {
+	t.Helper()
+	r.run(t, "mkdir etcd-patches")
+	r.write(t, "etcd-patches/prepare.yaml", r.manual.snippet(t, "Prepare the StatefulSet", 1))
+	r.write(t, "etcd-patches/etcdinit.yaml", r.manual.snippet(t, "Add the prefix", 0))
+	r.write(t, "etcd-patches/kustomization.yaml", r.manual.snippet(t, chartSection, 0))
+	r.write(t, "etcd-patches/render", r.manual.blocks[chartSection][renderScriptBlock])
+	r.run(t, "chmod +x etcd-patches/render")
+	if r.tool == "helm-4" {
+		r.write(t, "etcd-patches/plugin.yaml", r.manual.snippet(t, chartSection, 2))
+		r.run(t, must(t, "grep -o 'helm plugin install [^`]*' %s", runningPage))
+	}
+}
+
+// upgradeWithPatch upgrades once with one more patch, for the object etcd of this kind.
+func (r ownRelease) upgradeWithPatch(t *testing.T, kind, patch string) {
+	t.Helper()
+	const file = "etcd-patches/kustomization.yaml"
+	documented := r.manual.snippet(t, chartSection, 0)
+	r.write(t, file, fmt.Sprintf("%s- target: {kind: %s, name: etcd}\n  patch: %q\n", documented, kind, patch))
+	r.runBlock(t, upgradeBlock)
+	r.write(t, file, documented)
+}
+
+// survive runs a command that lacks the patches, and restarts all pods. It then repairs the release by the page.
+func (r ownRelease) survive(t *testing.T, c *client, mistake string) {
+	t.Helper()
+	if _, err := sh(t, r.script(mistake)); err == nil || !strings.Contains(err.Error(), `"etcd" is invalid`) {
+		t.Fatalf("%s: %v, want the API server to refuse the StatefulSet", mistake, err)
+	}
+	restartOwn(t, c)
+	returned := pods(t, r.ns)
+	r.runBlock(t, patchServiceBlock)
+	r.runBlock(t, upgradeBlock)
+	rolledOut(t, r.ns)
+	untouched(t, r.ns, returned, "etcd-0", "etcd-1", "etcd-2")
+}
+
+// takeServiceFromHelm puts publishNotReadyAddresses into the rendering, and then follows docs/upgrading.md.
+func (r ownRelease) takeServiceFromHelm(t *testing.T) {
+	t.Helper()
+	before := pods(t, r.ns)
+	r.run(t, edit(t, r.manual.blocks[chartSection][patchServiceBlock], "true", "null"))
+	r.upgradeWithPatch(t, "Service", r.manual.snippet(t, "Prepare the StatefulSet", 0))
+
+	r.runBlock(t, upgradeBlock)
+	if r.run(t, "kubectl get service etcd -o jsonpath='{.spec.publishNotReadyAddresses}'") == "true" {
+		t.Error("Helm has kept the field, so the upgrade step is out of date")
+	}
+	r.runBlock(t, patchServiceBlock)
+	untouched(t, r.ns, before, "etcd-0", "etcd-1", "etcd-2")
+}
