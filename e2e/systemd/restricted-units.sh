@@ -137,6 +137,8 @@ restricted_follow_page() {
 	root)
 		span=$(restricted_span '[a-z/]*/root.conf')
 		every cp "$span" $own_services/
+		span=$(restricted_span '--owner=[a-z]*')
+		every sed -i "s/etcdinit init/& $span/" "/$own_dropin"
 		;;
 	*) every sh -ec "echo User=$own_user >>$own_services/config.conf" ;;
 	esac
@@ -199,6 +201,13 @@ restricted_root_flags() {
 	machines=(67 68 69)
 	restricted_unit "flags with TLS as root"
 	! on 67 systemctl show etcdinit-promote etcdinit-snapshot etcdinit-defrag -p EnvironmentFiles | grep /run/ || fail "root loads a file of etcd's user"
+
+	# The package gives /var/lib/etcd to the user etcd. By default, that owner also gets the copy of a private file.
+	settings_in=/etc/etcd/private.yaml
+	restricted_page_settings 0 | install -m 0600 /dev/stdin "$dir/67/tree$settings_in"
+	on 67 sh -ec "chown etcd $data_dir; sed -i 's|\\(--config-out=[^ ]*\\).*|\\1 --config-file=$settings_in|' /$own_dropin"
+	must 67 start $own_page
+	own_healthy
 	! on 67 runuser -u etcd -- test -w /run/etcdinit/etcd.yaml || fail "the user etcd can write the file that root reads"
 	own_poweroff
 }
