@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
@@ -103,9 +104,9 @@ func startingSnapshot(tail *raftlog.Tail, l *listing, db *membersdb.Contents) ra
 // record without its .snap file. etcd 3.7 does not read these files, and 3.8 does not write them.
 func needsSnapFile(db *membersdb.Contents) bool { return minorOf(versionOf(db)) < 7 }
 
-// minorOf is N for a version 3.N, and 0 for any other text.
+// minorOf is N for a version 3.N or v3.N, and 0 for any other text.
 func minorOf(version string) (minor int) {
-	if _, err := fmt.Sscanf(version, "3.%d", &minor); err != nil {
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "3.%d", &minor); err != nil {
 		return 0
 	}
 	return minor

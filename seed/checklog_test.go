@@ -220,7 +220,7 @@ func TestDatabaseAheadOfAShortLog(t *testing.T) {
 		t.Fatalf("inspect: %s, pristine %t: %s", st.Kind, st.Pristine, st.Reason)
 	}
 	// During an upgrade, etcd 3.6 runs on data that still records 3.5.
-	for version, want := range map[string]seed.Kind{"": seed.Broken, "3.5.35": seed.Broken, "3.6.16": seed.Valid} {
+	for version, want := range map[string]seed.Kind{"": seed.Broken, "3.5.35": seed.Broken, "3.6.16": seed.Valid, "v3.6.16": seed.Valid} {
 		checked, err := seed.Check(st, seed.CheckOptions{EtcdVersion: version})
 		if err != nil || checked.Kind != want || checked.DatabaseAhead != 6 {
 			t.Errorf("etcd %q: %+v, %v", version, checked, err)
