@@ -65,7 +65,7 @@ func plants() []plant {
 			name: "a member is replaced without a look at the others", bodies: []body{
 				{"internal/start/join/replace.go", "othersUnhealthy", `{ return Cause{} }`},
 				{"internal/start/join/replace.go", "mayStillRun", `{ return Cause{} }`},
-				{"internal/start/join/replace.go", "stillSends", `{ return Cause{} }`},
+				{"internal/start/join/replace.go", "trackTraffic", `{ return Cause{} }`},
 				{"internal/etcd/etcdclient/client.go", "Agreed", `{ return 1 << 20 }`},
 			},
 			kind: "down", want: []string{"removed early"},

@@ -32,7 +32,7 @@ func (t *Tracker) checkPermission(ctx context.Context) error {
 // Otherwise the lost member would be gone, and a learner without data would block all others.
 func (t *Tracker) checkSize(ctx context.Context) {
 	for _, m := range t.remaining() {
-		if s, err := t.statusOf(ctx, m); err == nil {
+		if s, err := t.askStatus(ctx, m); err == nil {
 			t.DBSize = s.DBSize
 			t.checkQuota()
 			return
@@ -61,7 +61,7 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 	t.VersionUnknown = joins && n.EtcdVersion == ""
 	switch {
 	case t.VersionUnknown:
-		cause = t.needsVersion(ctx)
+		cause = t.checkUnknownVersion(ctx)
 	case n.EtcdVersion != "":
 		cause = t.wrongVersion(ctx)
 	}
@@ -75,8 +75,8 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 // 3.6 writes an entry on which every etcd 3.4 crashes, at each start.
 func RequiresVersion(member string) bool { return etcdconf.Older(member, "3.5.0") }
 
-// needsVersion looks for a member for which RequiresVersion holds.
-func (t *Tracker) needsVersion(ctx context.Context) Cause {
+// checkUnknownVersion looks for a member for which RequiresVersion holds.
+func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
 	for m, s := range t.answering(ctx) {
 		if etcdconf.NewerThanKnown(s.Version) {
 			t.UntestedVersion = s.Version

@@ -18,7 +18,7 @@ import (
 func (t *Tracker) checkJoining(ctx context.Context) {
 	t.Running.SeedReleased = !t.node.State.Pending
 	if t.Running.SeedReleased && t.Running.OwnEntry == decision.StartedLearner {
-		_, err := t.statusOf(ctx, t.Mine)
+		_, err := t.askStatus(ctx, t.Mine)
 		t.Running.OwnEntryAnswers = err == nil
 	}
 	t.checkListed()
@@ -97,10 +97,10 @@ func (t *Tracker) logIsShort(ctx context.Context) bool {
 	return false
 }
 
-// learnerElsewhere checks whether the learner with this node's URLs may be another machine. The
+// trackOwnLearner checks whether the learner with this node's URLs may be another machine. The
 // members would then not connect to this node for a new learner either. After ContactTime without
 // a connection, no other machine is likely to start as that learner.
-func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
+func (t *Tracker) trackOwnLearner(ctx context.Context) Cause {
 	now := t.node.Clock()
 	if t.learner != t.Mine.ID {
 		t.learner = t.Mine.ID
@@ -116,9 +116,9 @@ func (t *Tracker) learnerElsewhere(ctx context.Context) Cause {
 	return Cause{Kind: LearnerNotCalled}
 }
 
-// learnersGone reports whether the learners that blocked this node are gone, and then forgets the
+// forgetGoneLearners reports whether the learners that blocked this node are gone, and then forgets the
 // refusal.
-func (t *Tracker) learnersGone() bool {
+func (t *Tracker) forgetGoneLearners() bool {
 	isOtherLearner := func(m etcdclient.Member) bool { return m.IsLearner && m.ID != t.Mine.ID }
 	if etcdclient.ReasonOf(t.Refused) != etcdclient.LearnerLimit || slices.ContainsFunc(t.List.Members, isOtherLearner) {
 		return false
@@ -161,7 +161,7 @@ func (t *Tracker) answersNowhere(ctx context.Context, m *etcdclient.Member) bool
 			if p.Status != barrier.Unreachable || p.Last.Busy || p.OneWay || p.Contacted {
 				return false
 			}
-			_, err := t.statusOf(ctx, *m)
+			_, err := t.askStatus(ctx, *m)
 			return err != nil
 		}
 	}
@@ -171,7 +171,7 @@ func (t *Tracker) answersNowhere(ctx context.Context, m *etcdclient.Member) bool
 // mayBeConnected reports whether a voter is connected to the member, or whether too few voters
 // report that they are not. Then perhaps only this node cannot reach it.
 func (t *Tracker) mayBeConnected(ctx context.Context, id types.ID) bool {
-	reported := t.contacts(ctx, id)
+	reported := t.askContacts(ctx, id)
 	for _, contact := range reported {
 		if contact.Connected {
 			return true

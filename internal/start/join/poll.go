@@ -70,7 +70,7 @@ func (t *Tracker) Poll(ctx context.Context, n Node) error {
 	t.findOthersLost(ctx)
 	t.checkEntry(ctx, lostSince)
 	t.findDeadLearner(ctx)
-	if err := t.Refused; err != nil && !t.learnersGone() { // a failed change counts until its reason has passed
+	if err := t.Refused; err != nil && !t.forgetGoneLearners() { // a failed change counts until its reason has passed
 		if etcdclient.ReasonOf(err) != etcdclient.LearnerLimit || t.began-t.refusedAt >= addInterval {
 			t.Refused = nil
 		}
@@ -151,10 +151,10 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 			t.checkReplacement(ctx, lostSince)
 		}
 	case decision.StartedLearner:
-		_, err := t.statusOf(ctx, t.Mine)
+		_, err := t.askStatus(ctx, t.Mine)
 		t.Running.OwnEntryAnswers = err == nil
 		// The learner may be running although this node cannot reach it, for example with stale DNS here.
-		cause := t.learnerElsewhere(ctx)
+		cause := t.trackOwnLearner(ctx)
 		if cause.Exists() && !t.Running.OwnEntryAnswers && t.node.IfRunning != decision.Refuse {
 			t.Running.Retryable = true
 			t.Cause = cause
@@ -162,7 +162,7 @@ func (t *Tracker) checkEntry(ctx context.Context, lostSince time.Duration) {
 	case decision.UnstartedLearner:
 		// The learner is removed even if a voter is down, so that no member can be added now. That
 		// voter may have lost its disk, and is replaced only when there is no learner.
-		if cause := t.learnerElsewhere(ctx); cause.Exists() {
+		if cause := t.trackOwnLearner(ctx); cause.Exists() {
 			t.Running.Retryable = true
 			t.Cause = cause
 		}

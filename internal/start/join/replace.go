@@ -37,7 +37,7 @@ func (t *Tracker) findOthersLost(ctx context.Context) {
 		if m.ID == t.Mine.ID || !m.Started() || !t.hasEmptyDisk(m.PeerURLs) {
 			continue
 		}
-		if _, err := t.statusOf(ctx, m); err != nil {
+		if _, err := t.askStatus(ctx, m); err != nil {
 			t.OthersLost = append(t.OthersLost, m)
 		}
 	}
@@ -92,7 +92,7 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 		t.firstTraffic = nil
 	}
 	if since == 0 || now-since >= t.node.ReplaceAfter { // at the first poll, and again before the removal
-		t.Cause = t.stillSends(ctx)
+		t.Cause = t.trackTraffic(ctx)
 		if t.Cause.Exists() {
 			return
 		}
@@ -114,7 +114,7 @@ func (t *Tracker) othersUnhealthy(ctx context.Context) Cause {
 		if m.IsLearner {
 			return Cause{Kind: HasLearner, Member: m}
 		}
-		s, err := t.statusOf(ctx, m)
+		s, err := t.askStatus(ctx, m)
 		switch {
 		case err != nil:
 			return Cause{Kind: VoterUnreachable, Member: m, Err: err}
@@ -149,7 +149,7 @@ func (t *Tracker) lags(ctx context.Context, id types.ID, committed uint64) bool 
 // mayStillRun checks whether the member with this node's URLs may run on another host. If it does
 // not, every other voter that connects to it reaches this process.
 func (t *Tracker) mayStillRun(ctx context.Context) Cause {
-	if _, err := t.statusOf(ctx, t.Mine); err == nil {
+	if _, err := t.askStatus(ctx, t.Mine); err == nil {
 		return Cause{Kind: StillAnswers}
 	}
 	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
@@ -161,18 +161,18 @@ func (t *Tracker) mayStillRun(ctx context.Context) Cause {
 	return Cause{}
 }
 
-// stillSends looks for a voter that still receives data from a lost member, which then runs on
+// trackTraffic looks for a voter that still receives data from a lost member, which then runs on
 // another host. The voters connect to that member's name, which points to an agent now. But they count
 // the bytes that they receive, and that count must not have grown since the first poll.
-func (t *Tracker) stillSends(ctx context.Context) Cause {
+func (t *Tracker) trackTraffic(ctx context.Context) Cause {
 	traffic := make(map[link]etcdclient.Contact)
 	quiet := make(map[link]bool)
 	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
 	for _, sender := range lost {
-		for voter, contact := range t.contacts(ctx, sender.ID) {
+		for voter, contact := range t.askContacts(ctx, sender.ID) {
 			l := link{voter, sender.ID}
 			traffic[l] = contact
-			quiet[l] = t.isQuiet(l, contact.Received)
+			quiet[l] = t.trackQuiet(l, contact.Received)
 		}
 	}
 	for _, voter := range t.remaining() {
@@ -195,11 +195,11 @@ func (t *Tracker) stillSends(ctx context.Context) Cause {
 	return Cause{}
 }
 
-// isQuiet reports whether a voter has received nothing from a member for ContactTime. Then they are
+// trackQuiet reports whether a voter has received nothing from a member for ContactTime. Then they are
 // not connected, whatever the voter reports: an etcd may count a connection from before it was a
 // member, and never notice its end. This proves nothing alone, because followers send each other
 // almost nothing. But here the leader has answered too, and all voters connect to this process.
-func (t *Tracker) isQuiet(pair link, received uint64) bool {
+func (t *Tracker) trackQuiet(pair link, received uint64) bool {
 	now := t.node.Clock()
 	if last, known := t.received[pair]; known && last.bytes == received {
 		return now-last.since >= ContactTime

@@ -69,8 +69,8 @@ func (t *Tracker) mayHaveLeft(peerURLs []string) bool {
 	return t.node.FromInitialCluster && len(running) > 0 && !answers
 }
 
-// statusOf asks a member for its status. An unreachable member is asked only once in a poll.
-func (t *Tracker) statusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
+// askStatus asks a member for its status. An unreachable member is asked only once in a poll.
+func (t *Tracker) askStatus(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
 	if err := t.unreachable[m.ID]; err != nil {
 		return etcdclient.Status{}, err
 	}
@@ -92,16 +92,16 @@ func (t *Tracker) noteWait(began time.Duration, requests int) {
 func (t *Tracker) answering(ctx context.Context) iter.Seq2[etcdclient.Member, etcdclient.Status] {
 	return func(yield func(etcdclient.Member, etcdclient.Status) bool) {
 		for _, m := range t.List.Voters() {
-			if s, err := t.statusOf(ctx, m); err == nil && !yield(m, s) {
+			if s, err := t.askStatus(ctx, m); err == nil && !yield(m, s) {
 				return
 			}
 		}
 	}
 }
 
-// contacts returns each other voter's traffic with a member, wherever that member runs. A voter
+// askContacts returns each other voter's traffic with a member, wherever that member runs. A voter
 // that does not report its traffic is left out.
-func (t *Tracker) contacts(ctx context.Context, id types.ID) map[types.ID]etcdclient.Contact {
+func (t *Tracker) askContacts(ctx context.Context, id types.ID) map[types.ID]etcdclient.Contact {
 	reported := make(map[types.ID]etcdclient.Contact)
 	for _, m := range t.List.Voters() {
 		if m.ID == id || t.unreachable[m.ID] != nil {
@@ -125,7 +125,7 @@ func (t *Tracker) contacts(ctx context.Context, id types.ID) map[types.ID]etcdcl
 
 // connectedVoter returns a voter that reports a connection to the member.
 func (t *Tracker) connectedVoter(ctx context.Context, id types.ID) (voter etcdclient.Member, found bool) {
-	reported := t.contacts(ctx, id)
+	reported := t.askContacts(ctx, id)
 	for _, m := range t.List.Voters() {
 		if reported[m.ID].Connected {
 			return m, true

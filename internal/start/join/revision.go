@@ -24,7 +24,7 @@ func (t *Tracker) checkRevision(ctx context.Context) bool {
 	}
 	var err error
 	if highest.Revision == 0 {
-		highest, err = t.anyStatus(ctx)
+		highest, err = t.askAnyStatus(ctx)
 	}
 	switch {
 	case err != nil:
@@ -39,9 +39,9 @@ func (t *Tracker) checkRevision(ctx context.Context) bool {
 	return false
 }
 
-// anyStatus returns the status of whichever member of the cluster answers first at an endpoint. Behind
+// askAnyStatus returns the status of whichever member of the cluster answers first at an endpoint. Behind
 // one proxy, no request may reach the member that it is meant for.
-func (t *Tracker) anyStatus(ctx context.Context) (etcdclient.Status, error) {
+func (t *Tracker) askAnyStatus(ctx context.Context) (etcdclient.Status, error) {
 	var failure error = &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask the cluster for its revision", Err: errNoStatus}
 	for _, endpoint := range t.Endpoints {
 		began := t.node.Clock()

@@ -164,7 +164,7 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 	}
 	staged, err := a.Stage(ctx, s)
 	if err != nil {
-		return a.notStaged(ctx, s.Name, err, pace.Last())
+		return a.handleReadError(ctx, s.Name, err, pace.Last())
 	}
 	staged.Rebirth = choice.Origin
 	return a.useStaged(staged, pace.Elapsed())
@@ -202,8 +202,8 @@ type watchedPacked struct {
 // nothingSeeded is the note of every error that ends a restore before its commit.
 const nothingSeeded = "Nothing was seeded."
 
-// notStaged handles an error in reading the snapshot. read describes how much was read.
-func (a *attempt) notStaged(ctx context.Context, name string, err error, read string) error {
+// handleReadError handles an error in reading the snapshot. read describes how much was read.
+func (a *attempt) handleReadError(ctx context.Context, name string, err error, read string) error {
 	failed, known := errors.AsType[*seed.Error](err)
 	switch {
 	case ctx.Err() != nil && exit.Refusal(err) == nil && sleep.Expired(ctx):

@@ -153,7 +153,7 @@ func (a *attempt) chooseOwn(ctx context.Context, listing *snapshot.Listing) erro
 	if listing.Has(a.own.Name) && (a.ready() || a.chosen.followed) {
 		return nil
 	}
-	newest, err := a.newestIn(ctx, listing)
+	newest, err := a.chooseNewest(ctx, listing)
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (a *attempt) stageFollowed(ctx context.Context, listing *snapshot.Listing, 
 	if err == nil && listing.Has(name) {
 		err = a.stageListed(ctx, listing, template)
 		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
-			if newest, failed := a.newestIn(ctx, listing); failed == nil && newest.File.Name == name {
+			if newest, failed := a.chooseNewest(ctx, listing); failed == nil && newest.File.Name == name {
 				listing.AdviseBefore(e, newest.Before)
 			}
 		}
@@ -223,8 +223,8 @@ func (a *attempt) listLocation(ctx context.Context) (*snapshot.Listing, error) {
 	return listing, err
 }
 
-// newestIn chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.
-func (a *attempt) newestIn(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
+// chooseNewest chooses a snapshot. Comparing packed files can take long, and does not count for --timeout.
+func (a *attempt) chooseNewest(ctx context.Context, listing *snapshot.Listing) (snapshot.Choice, error) {
 	pace := progress.NewPace()
 	reading, moved, end := a.WhileProgressing(ctx)
 	defer end()
