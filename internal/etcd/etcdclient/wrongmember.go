@@ -6,6 +6,9 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 )
 
+// OwnClientURLHint is the hint for a WrongMemberError.
+const OwnClientURLHint = "if a load balancer is in between, set advertise-client-urls on each member to its own host"
+
 // WrongMemberError means that a member's client URL leads to another member.
 type WrongMemberError struct {
 	Endpoint  string

@@ -1,6 +1,7 @@
 package promotion
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -36,7 +37,15 @@ func requestFailed(e *etcdclient.Error) reason {
 	if e.Reason == etcdclient.Unreachable || e.Reason == etcdclient.NoQuorum {
 		cause = "cannot ask the cluster"
 	}
-	return reason{cause: cause, detail: e.Error()}
+	return reason{cause: cause, detail: e.Error(), hint: requestHint(e)}
+}
+
+// requestHint returns the hint for a failed request to a voter, or "".
+func requestHint(err error) string {
+	if _, ok := errors.AsType[*etcdclient.WrongMemberError](err); ok {
+		return etcdclient.OwnClientURLHint
+	}
+	return ""
 }
 
 // unhealthy is the reason for a member whose status has errors.

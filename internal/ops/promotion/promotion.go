@@ -360,12 +360,14 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate) {
 // problem has the reason: an alarm, or too few answers.
 func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, problem reason) {
 	failure := ""
+	hint := ""
 	answered := 0
 	voters := p.list.Voters()
 	for _, m := range voters {
 		s, err := p.conn.Cluster.StatusOf(ctx, m)
 		if err != nil {
 			failure = err.Error()
+			hint = cmp.Or(hint, requestHint(err))
 			continue
 		}
 		answered++
@@ -379,11 +381,11 @@ func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, p
 	}
 	switch {
 	case leader == nil && failure != "":
-		return nil, reason{cause: "no reachable voter is the leader", detail: failure}
+		return nil, reason{cause: "no reachable voter is the leader", detail: failure, hint: hint}
 	case leader == nil:
 		return nil, reason{cause: "the cluster has no leader"}
 	case answered < etcdclient.Quorum(len(voters)):
-		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are reachable", answered, len(voters)), detail: failure}
+		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are reachable", answered, len(voters)), detail: failure, hint: hint}
 	}
 	return leader, reason{}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 )
 
@@ -145,7 +146,7 @@ func withoutHint(e *evidence) []string {
 func recordsOfMembersHint(e *evidence) []string {
 	return []string{
 		"check the address record of " + e.memberName(e.Join.Cause.Member) + ": each name must keep leading to the machine that has its data",
-		"if a load balancer is in between, set advertise-client-urls on each member to its own host",
+		etcdclient.OwnClientURLHint,
 	}
 }
 
