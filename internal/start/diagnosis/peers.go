@@ -270,10 +270,6 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		firewall = "check that no NetworkPolicy or firewall blocks port " + port(p.Member.PeerURLs[0])
 	}
 	switch {
-	case p.Last.Cause == barrier.CauseConnectionCut && strings.HasPrefix(p.Member.PeerURLs[0], "https://"):
-		found.rank = blocked
-		found.hint = "check that this node's peer certificate covers the source address of its connections, " +
-			"because etcd closes them otherwise; a floating address or NAT can change that address"
 	case p.OneWay || p.Contacted:
 		found.rank = blocked
 		found.cause = "connections work only from %s to this node, not back"
@@ -293,6 +289,12 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		found.hint = "start etcdinit on every member, because a new cluster needs all of them"
 	default:
 		found.hint = "check that the hosts are up, and " + strings.TrimPrefix(firewall, "check ")
+	}
+	checksAddress := strings.HasPrefix(p.Member.PeerURLs[0], "https://") && !f.Etcd.PeerTLS.AutoTLS && !f.Etcd.PeerTLS.SkipClientSAN
+	if p.Last.Cause == barrier.CauseConnectionCut && checksAddress {
+		found.rank = blocked
+		found.hint = "check that this node's peer certificate covers the source address of its connections, " +
+			"which NAT or a floating address can change; otherwise " + firewall
 	}
 	return found
 }

@@ -10,18 +10,26 @@ import (
 
 func TestCutConnectionNamesTheCertificate(t *testing.T) {
 	cut := barrier.ProbeResult{Cause: barrier.CauseConnectionCut, Detail: "it closed the connection"}
-	for scheme, want := range map[string]bool{"https": true, "http": false} {
+	for _, tt := range []struct {
+		scheme        string
+		autoTLS, want bool
+	}{{"https", false, true}, {"https", true, false}, {"http", false, false}} {
 		for _, contacted := range []bool{false, true} {
 			f := newFacts(t, "a", "a", "b", "c")
+			f.Etcd.PeerTLS.AutoTLS = tt.autoTLS
 			f.sees(probes{"b": cut, "c": cut})
 			for i := range f.View.Peers {
 				peer := &f.View.Peers[i]
-				peer.Member.PeerURLs = []string{scheme + "://" + peer.Member.Name + ".example.org:2380"}
+				peer.Member.PeerURLs = []string{tt.scheme + "://" + peer.Member.Name + ".example.org:2380"}
 				peer.Contacted = contacted
 			}
-			hint := f.Refusal(decision.Decide(f.input(true))).Hints[0]
-			if got := strings.Contains(hint, "certificate") && strings.Contains(hint, "source address"); got != want {
-				t.Errorf("%s, contacted %t: the first hint is %q", scheme, contacted, hint)
+			refusal := f.Refusal(decision.Decide(f.input(true)))
+			hint := refusal.Hints[0]
+			if strings.Contains(refusal.Error(), "but it connects to this node") != contacted || !strings.Contains(hint, "firewall") {
+				t.Errorf("%+v, contacted %t: %v", tt, contacted, refusal)
+			}
+			if got := strings.Contains(hint, "certificate") && strings.Contains(hint, "source address"); got != tt.want {
+				t.Errorf("%+v, contacted %t: the first hint is %q", tt, contacted, hint)
 			}
 		}
 	}
