@@ -21,7 +21,7 @@ func (a *app) fail(err error, status exit.Status) {
 	m := exit.Describe(err)
 	m.Commands = a.nextSteps(err)
 	if a.pod() {
-		m.Hints = withinLimit(podPermissionHints(err, a.dataDir), m.Hints)
+		m.Hints = withinLimit(podPermissionHints(err, a.dataDir, a.snapshot != ""), m.Hints)
 	}
 	if len(m.Hints) == 0 && exit.Refusal(err) == nil {
 		m.Hints = exit.DefaultHints(exit.ReasonOf(err))

@@ -26,7 +26,7 @@ func deniedPath(err error, dataDir string) string {
 }
 
 // podPermissionHints names the settings of a pod that give this process the access that err lacks.
-func podPermissionHints(err error, dataDir string) []string {
+func podPermissionHints(err error, dataDir string, restores bool) []string {
 	path := deniedPath(err, dataDir)
 	if path == "" {
 		return nil
@@ -34,13 +34,8 @@ func podPermissionHints(err error, dataDir string) []string {
 	owner, _, known := fsaccess.OwnerOf(path)
 	ofAnotherUser := known && owner != 0 && owner != os.Geteuid()
 	reason := exit.ReasonOf(err)
-	// With the snapshots' user, etcd could lose the access to its data and its keys.
 	if ofAnotherUser && (reason == exit.ReasonBackupDenied || reason == exit.ReasonSnapshotUnreadable) {
-		return []string{
-			fmt.Sprintf("give the snapshots and their directory to etcd's user with chown -R; %s belongs to user %d, and this is user %d",
-				path, owner, os.Geteuid()),
-			"unless etcd runs as root, set runAsUser to etcd's user in the job that saves the snapshots",
-		}
+		return snapshotOwnerHints(path, owner, restores)
 	}
 	if ofAnotherUser {
 		return []string{fmt.Sprintf("run this container as the owner of %s: set runAsUser: %d in its securityContext", path, owner)}
@@ -48,5 +43,20 @@ func podPermissionHints(err error, dataDir string) []string {
 	return []string{
 		fmt.Sprintf("if %s is in a volume, set fsGroup: %d in the pod's securityContext", path, os.Getegid()),
 		fmt.Sprintf("if the volume ignores fsGroup, as hostPath and NFS do, give it to user %d", os.Geteuid()),
+	}
+}
+
+// snapshotOwnerHints are for snapshots of another user. They must belong to etcd's user, because with
+// another one etcd could lose the access to its data and its keys.
+func snapshotOwnerHints(path string, owner int, restores bool) []string {
+	if restores {
+		return []string{
+			fmt.Sprintf("give the snapshots and their directory to user %d with chown -R; %s belongs to user %d", os.Geteuid(), path, owner),
+			fmt.Sprintf("for later snapshots, set runAsUser: %d in the job that saves them", os.Geteuid()),
+		}
+	}
+	return []string{
+		fmt.Sprintf("if etcd runs as root or as the owner of %s, set runAsUser: %d in this container's securityContext", path, owner),
+		"otherwise give the snapshots and their directory to etcd's user with chown -R, and run this container as that user",
 	}
 }
