@@ -81,6 +81,7 @@ from the cluster (its disk is unchanged).`,
 		inherits:  slices.Concat(tlsSettings(), settings.Login(), []string{"endpoints"}),
 
 		takesEtcdArguments: true,
+		runsAtEveryStart:   true,
 	}
 }
 

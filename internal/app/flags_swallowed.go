@@ -6,7 +6,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -35,8 +34,7 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 			continue
 		}
 		// Stock etcd starts with such a command line, so its copy must not stop the member.
-		worksOnMember := cmd.takesEtcdArguments && cmd.hostFiles != settings.UnlessClusterGiven
-		if worksOnMember && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
+		if cmd.runsAtEveryStart && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
 		return exit.UsageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
