@@ -34,7 +34,7 @@ func (c NetworkCheck) OnlyRecordsMoved(ctx context.Context, l Lookup) (_ Finding
 	if len(own) == 0 || shareAddr(own, entry.Addrs) || len(hosts.nodesOf(self, l.Found.Peers)) > 0 {
 		return Finding{}, false
 	}
-	if c.otherMemberIsHere(hosts, l.Found) || c.leadsElsewhereInDNS(ctx, own) {
+	if c.otherMemberIsHere(hosts, l.Found) || !c.confirmedByDNS(ctx, own) {
 		return Finding{}, false
 	}
 
@@ -64,14 +64,14 @@ func (c NetworkCheck) otherMemberIsHere(hosts hostAddrs, found peerset.Set) bool
 	})
 }
 
-// leadsElsewhereInDNS reports whether the name servers have only other addresses for the member's stored hosts.
+// confirmedByDNS reports whether a stored host is one of these addresses, or has one according to the name servers.
 // The hosts file of a clone with two networks can lead the original's name to either of them.
-func (c NetworkCheck) leadsElsewhereInDNS(ctx context.Context, own []netip.Addr) bool {
+func (c NetworkCheck) confirmedByDNS(ctx context.Context, own []netip.Addr) bool {
 	var published []netip.Addr
 	for _, addrs := range resolveMembers(ctx, []seed.Member{*c.State.Self}, c.Finder.ResolveInDNS) {
 		published = append(published, addrs...)
 	}
-	return len(published) > 0 && !shareAddr(published, own)
+	return shareAddr(published, own)
 }
 
 // listeningAddrs returns the local addresses at which a member's stored URLs lead to this etcd. Every machine

@@ -3,6 +3,7 @@ package restartcheck
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 func TestOnlyRecordsMoved(t *testing.T) {
 	// This machine has the first four addresses.
 	const discovered, second, ipv6, loopback, remote = "192.0.2.1", "198.51.100.1", "2001:db8::1", "127.0.0.2", "198.51.100.2"
+	const none = " "
 	const starts, needsRestart = "member update", "does not listen at the new address"
 	addrs := func(words ...string) (addrs []netip.Addr) {
 		for _, word := range words {
@@ -31,12 +33,12 @@ func TestOnlyRecordsMoved(t *testing.T) {
 	for name, tt := range map[string]struct {
 		stored, found string
 		m1, m2        string // the addresses of the stored hosts, according to the system's resolver
-		inDNS         string // the address of m1 in DNS
+		inDNS         string // the addresses of m1 in DNS, if they differ
 		listenSelf    bool
 		change        func(*NetworkCheck)
 		warning       string // "" if the conflict stays
 	}{
-		"a second network":                   {m1: second, inDNS: second, m2: remote, warning: starts},
+		"a second network":                   {m1: second, m2: remote, warning: starts},
 		"another address family":             {m1: ipv6, warning: starts},
 		"a stored address":                   {stored: "m1=" + second + " m2 m3", warning: starts},
 		"a cluster of one":                   {stored: "m1=m1.test", found: "a", m1: second, warning: starts},
@@ -57,6 +59,7 @@ func TestOnlyRecordsMoved(t *testing.T) {
 		"a clone has it in both families":    {m1: discovered + " " + ipv6},
 		"a clone has it on loopback":         {m1: loopback},
 		"a clone has it on a second network": {m1: second, inDNS: remote},
+		"DNS lacks the clone's name":         {m1: second, inDNS: none},
 		"peer TLS was switched on":           {m1: second, change: func(c *NetworkCheck) { listenWithTLS(&c.Node) }},
 		"a pending seed":                     {m1: second, change: func(c *NetworkCheck) { c.Disk = decision.DiskPending }},
 	} {
@@ -67,11 +70,15 @@ func TestOnlyRecordsMoved(t *testing.T) {
 			l.Found.Peers[0].Addrs = addrs(discovered)
 			l.Plan, l.PlanErr = seed.New(l.Found.Spec(n.Dir, n.Etcd))
 
-			var zone string
-			if tt.inDNS != "" {
-				zone = "m1.test. 1 A " + tt.inDNS + "\n"
+			var zone strings.Builder
+			for _, addr := range addrs(strings.Fields(cmp.Or(tt.inDNS, tt.m1))...) {
+				kind := "A"
+				if addr.Is6() {
+					kind = "AAAA"
+				}
+				fmt.Fprintf(&zone, "m1.test. 1 %s %s\n", kind, addr)
 			}
-			server, err := nameserver.Start(zone, nameserver.Faults{})
+			server, err := nameserver.Start(zone.String(), nameserver.Faults{})
 			if err != nil {
 				t.Fatal(err)
 			}
