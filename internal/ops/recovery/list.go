@@ -1,7 +1,9 @@
 package recovery
 
 import (
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
@@ -9,6 +11,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
+
+const otherMembersHint = "to recover with other members, list them in --discovery, which overrides initial-cluster"
 
 // checkList refuses to take the members from a stale initial-cluster, which would silently become the
 // new cluster. If the volumes were restored into another namespace, the data is stale instead.
@@ -21,26 +25,47 @@ func (b *recovery) checkList(stored []seed.Member) error {
 	if e == nil {
 		return err
 	}
-	listed, listErr := b.Node.Etcd.EffectiveMembers()
-	restoredHere := listErr == nil && b.countInOtherNamespace(stored) == len(stored) && b.countInOtherNamespace(listed) == 0
-	if restoredHere && len(listed) == len(stored) {
-		return nil
-	}
-	which := "stored"
-	source := staticSource(stored)
-	if restoredHere { // The stored URLs do not lead to these pods.
-		which = "configured"
-		source = staticSource(listed)
-	}
 	e.Note = nothingChanged
+	if listed, err := b.Node.Etcd.EffectiveMembers(); err == nil && b.allInOtherNamespace(stored) && b.countInOtherNamespace(listed) == 0 {
+		if len(listed) == len(stored) && slices.ContainsFunc(listed, b.namedAfterPod) {
+			return nil
+		}
+		// Neither list can be suggested, because the stored URLs do not lead to these pods.
+		e.Hints = []string{
+			fmt.Sprintf("list all %d members in initial-cluster, with the names of their pods in this namespace", len(stored)),
+			otherMembersHint,
+		}
+		return e
+	}
+	source := staticSource(stored)
 	e.Hints = []string{
-		"to recover with other members, list them in --discovery, which overrides initial-cluster",
-		"to recover with the " + which + " members, add this on every node: --discovery " + shell.Word(source),
+		otherMembersHint,
+		"to recover with the stored members, add this on every node: --discovery " + shell.Word(source),
 	}
 	if b.WithDiscovery != nil && !b.ifNeeded {
 		e.Commands = []string{b.WithDiscovery(source)}
 	}
 	return e
+}
+
+// warnOfSharedBackups warns if the data may be a copy, whose manifest still has the original's backup location.
+func (b *recovery) warnOfSharedBackups() {
+	if b.allInOtherNamespace(b.members) {
+		exit.Message{
+			Msg:   "the members in this data belong to another namespace",
+			Hints: []string{"if this is a copy, set another backup location first, because it would prune the original's snapshots"},
+		}.Warn(b.Node.Log)
+	}
+}
+
+// namedAfterPod reports whether a member's peer host begins with this pod's name.
+func (b *recovery) namedAfterPod(m seed.Member) bool {
+	label, _, _ := strings.Cut(hosturl.FirstHost(m.PeerURLs), ".")
+	return label == b.Node.Discovery.ReadPod().Name()
+}
+
+func (b *recovery) allInOtherNamespace(members []seed.Member) bool {
+	return len(members) > 0 && b.countInOtherNamespace(members) == len(members)
 }
 
 // countInOtherNamespace counts the members whose peer URL names another namespace than this pod's.

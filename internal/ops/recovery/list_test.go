@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -52,20 +55,28 @@ func TestListAfterRestoreIntoAnotherNamespace(t *testing.T) {
 		}
 		return members
 	}
-	for name, tt := range map[string]struct{ stored, listed, suggested string }{
-		"the new list":         {"old old old", "new new new", ""},
-		"a cluster of one":     {"old", "new", ""},
-		"a shorter list":       {"old old old", "new", "new"},
-		"a half-rendered list": {"old old old", "new new old", "old old old"},
-		"a member is here":     {"old old new", "new new new", "old old new"},
-		"a list from before":   {"new new new", "old old old", "new new new"},
-		"a grown cluster":      {"new new new", "new", "new new new"},
+	old := pods("old old old")
+	for name, tt := range map[string]struct {
+		stored, listed          []seed.Member
+		refused, suggestsStored bool
+	}{
+		"the new list":            {old, pods("new new new"), false, false},
+		"a cluster of one":        {pods("old"), pods("new"), false, false},
+		"a shorter list":          {old, pods("new"), true, false},
+		"a list without this pod": {pods("old"), pods("new new")[1:], true, false},
+		"a half-rendered list":    {old, pods("new new old"), true, true},
+		"a member is here":        {pods("old old new"), pods("new new new"), true, true},
+		"a list from before":      {pods("new new new"), old, true, true},
+		"a grown cluster":         {pods("new new new"), pods("new"), true, true},
 	} {
 		var b recovery
-		b.Node = inNamespace(t, newNodes(t, 1)[0].config(t, labTime), pods(tt.listed))
-		err := b.checkList(pods(tt.stored))
-		if (err == nil) != (tt.suggested == "") || (err != nil && !strings.Contains(err.Error(), staticSource(pods(tt.suggested)))) {
-			t.Errorf("%s: got %v, want a refusal only with %q", name, err, tt.suggested)
+		b.Node = inNamespace(t, newNodes(t, 1)[0].config(t, labTime), tt.listed)
+		err := b.checkList(tt.stored)
+		suggests := func(members []seed.Member) bool {
+			return err != nil && strings.Contains(err.Error(), staticSource(members)+"'")
+		}
+		if (err != nil) != tt.refused || suggests(tt.stored) != tt.suggestsStored || suggests(tt.listed) {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }
@@ -82,8 +93,16 @@ func TestRunningOriginalPreventsRecoveryOfCopy(t *testing.T) {
 	restored := newNodes(t, 1)[0]
 	restored.data = original.data
 	r := Options{Node: inNamespace(t, restored.config(t, labTime), restored.members), Of: cluster, OnSurvey: func(Survey) {}}
+	// The pod is named like the first label of its address, so that its list needs no DNS.
+	r.Node.Discovery.Hostname = func() (string, error) { return "127", nil }
+	must(t, os.WriteFile(r.Node.Discovery.HostsFile, []byte("192.0.2.1 127.etcd.new.svc.k8s.test 127\n"), 0o644))
+	core, logs := observer.New(zap.WarnLevel)
+	r.Node.Log = zap.New(core)
 	if _, err := Run(t.Context(), r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
 		t.Fatalf("beside the original: %v", err)
+	}
+	if logs.FilterMessageSnippet("another namespace").Len() == 0 {
+		t.Error("no warning about the backup location")
 	}
 	stop()
 	_, err := Run(t.Context(), r)

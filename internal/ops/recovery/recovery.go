@@ -97,6 +97,7 @@ func Run(ctx context.Context, r Options) (*agent.Result, error) {
 		}
 	}
 	b.warnOfV2Keys(state)
+	b.warnOfSharedBackups()
 	etcd := *r.Node.Etcd
 	etcd.DataDir = within
 	etcd.WALDir = wal
