@@ -312,6 +312,18 @@ func TestMovedSingleMemberWarns(t *testing.T) {
 	}
 }
 
+func TestMovedSingleMemberWithOldSource(t *testing.T) {
+	t.Parallel()
+	p := podWithVolume(t, "m1", "m1.etcd.old.svc.k8s.test")
+	p.targetDomain = "etcd.old.svc.k8s.test"
+	p.dns("m1", p.lab.ip(9))
+	res := p.restart(t, serviceName, withSize(1), func(c *Config) { c.Discovery.SelfName = "m1" }).ok()
+	wantWarning(t, res, "source of its own namespace")
+	if got := res.Handoff.AdvertiseClientURLs; !slices.Equal(got, []string{"http://m1." + serviceName + ":2379"}) {
+		t.Errorf("it advertises %q", got)
+	}
+}
+
 // TestCloneCannotVouchForItself gives a pod the data and the source of another namespace, and a setting that
 // names its entry. Only the address behind the old name tells a clone from a cluster that keeps its old names.
 func TestCloneCannotVouchForItself(t *testing.T) {

@@ -132,7 +132,7 @@ func (b *Builder) advertisedClientURLs(host string, stored []string) []string {
 		return stored // the member has run without etcdinit, which must not change its URLs
 	}
 	if b.Found != nil && b.Found.Self >= 0 && len(b.Found.Peer().ClientURLs) > 0 {
-		return b.Found.Peer().ClientURLs
+		return b.discoveredClientURLs()
 	}
 	host = b.clientHost(host)
 	stored = b.withClientHosts(stored)

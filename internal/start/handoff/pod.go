@@ -24,7 +24,18 @@ func (b *Builder) clientHost(stored string) string {
 	return pod.Host
 }
 
-// withClientHosts applies clientHost to each stored URL.
+// discoveredClientURLs returns the client URLs of this node's entry. A copy that still asks the original's source
+// can match the original's entry by a setting, so that entry's names count only with an address of this pod.
+func (b *Builder) discoveredClientURLs() []string {
+	entry := b.Found.Peer()
+	pod := b.Discovery.ReadPod()
+	if pod.InOtherNamespace(entry.Host) && !overlap(entry.Addrs, pod.Addrs) {
+		return b.withClientHosts(entry.ClientURLs)
+	}
+	return entry.ClientURLs
+}
+
+// withClientHosts applies clientHost to each URL.
 func (b *Builder) withClientHosts(stored []string) (urls []string) {
 	for _, raw := range stored {
 		u, ok := hosturl.Split(raw)

@@ -61,6 +61,8 @@ func Compare(n Node, l Lookup, running []barrier.PeerView, omitted error) Findin
 
 	c := n.State.Compare(l.Plan)
 	switch {
+	case c.SameMember && n.singleMemberMoved() && !shareAddr(l.Found.Peer().Addrs, n.Pod.Addrs):
+		return isSelf(l.Found, append(n.differences(c, l.Plan), n.oldSourceWarning())...)
 	case c.SameMember:
 		return isSelf(l.Found, n.differences(c, l.Plan)...)
 	case n.sharesPodURL(l.Plan.Self.PeerURLs):

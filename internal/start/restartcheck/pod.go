@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/podname"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -41,6 +42,18 @@ func (n Node) OfOtherPod() bool {
 func (n Node) singleMemberMoved() bool {
 	single := n.Disk == decision.DiskMemberData && len(n.State.Members) == 1
 	return single && anyHost(n.storedURLs(), n.isNamesake) && !anyHost(n.Etcd.AdvertiseClients, n.Pod.InOtherNamespace)
+}
+
+// oldSourceWarning is the warning for a cluster of one that has moved, and still finds its old entry.
+func (n Node) oldSourceWarning() exit.Message {
+	return exit.Message{
+		Msg:     "the stored peer URL and discovery name a pod of another namespace",
+		Details: []string{exit.Detail("stored", strings.Join(n.storedURLs(), ",")), exit.Detail("this pod", n.Pod.Host)},
+		Hints: []string{
+			"give this pod the discovery source of its own namespace",
+			"when the cluster runs, update the URL: " + n.Facts.UpdateOwnURLs(n.withPodHost(n.storedURLs(), n.Pod.IsOtherPod)),
+		},
+	}
 }
 
 // isNamesake reports whether host names a pod that has this pod's name in another namespace.
