@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/discovery/static"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -431,6 +432,7 @@ func TestCopyOfASingleMember(t *testing.T) {
 		"with its own record":           {"present", 1},
 		"with the original's record":    {"old address", 1},
 		"behind the original's Service": {"NXDOMAIN", 3},
+		"in a list without --size":      {"old address", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -439,7 +441,12 @@ func TestCopyOfASingleMember(t *testing.T) {
 			original := []listed{{id: s.MemberID.String(), name: "m1", urls: s.Self.PeerURLs, started: true}}
 			p.serve(t, p.lab.ip(11), answeringStreams(http.StatusNotFound, fakeEtcd(s.ClusterID.String(), func() []listed { return original })))
 			recordTimings[tt.records](p.node)
-			_, err := p.restart(t, "etcd", withSize(tt.size)).end()
+			_, err := p.restart(t, "etcd", withSize(tt.size), func(c *Config) {
+				if tt.size == 0 {
+					c.Discovery.Registry["static"] = static.New
+					c.Discovery.Source = "static:?peer=m1=" + s.Self.PeerURLs[0] + "&peer=m2=http://" + p.addr(p.lab.ip(12))
+				}
+			}).end()
 			if exit.ReasonOf(err) != exit.ReasonDiskCopied || strings.Contains(err.Error(), "--restart-check=local") != (tt.size == 1) {
 				t.Fatalf("got %v", err)
 			}

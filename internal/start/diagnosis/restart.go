@@ -19,6 +19,7 @@ type Restart struct {
 	Result   verdict.Result
 	Obstacle string // why a removed member does not join again now
 	Joins    bool   // --if-running lets it join
+	Listed   int    // the number of peers in discovery's last answer
 }
 
 // clusterReplaced is the refusal for the data of a cluster whose place another one has taken.
@@ -68,13 +69,13 @@ func runsElsewhere(f *Facts, _ decision.Outcome) *exit.Error {
 // adviseSingleCopy adds the way to keep the copy of a cluster of one. If more members are configured, the copy
 // would be a second cluster behind their names.
 func (f *Facts) adviseSingleCopy(e *exit.Error) {
-	if len(f.State.Members) != 1 || f.Size > 1 {
+	if len(f.State.Members) != 1 || max(f.Size, f.Restart.Listed) > 1 {
 		return
 	}
 	e.Note = "Both would take writes under one cluster ID. " + unchanged
 	e.Hints = slices.Insert(e.Hints, 0,
-		"to run this copy as its own cluster, give it its own URLs and backup location, start it once with --restart-check=local, "+
-			"and store its peer URL with etcdctl member update at the copy's endpoint")
+		"to run this copy as its own cluster, give it its own URLs, member list or discovery source, and backup location; "+
+			"start it once with --restart-check=local, and store its peer URL with etcdctl member update at the copy's endpoint")
 }
 
 // removedByPeers is the refusal for the data of a member that was removed while it was down.
