@@ -367,7 +367,11 @@ func TestCloneCannotVouchForItself(t *testing.T) {
 					p.hosts[name+"."+oldService] = ip
 				}
 				p.forget(tt.missing)
-				p.restart(t, serviceName, func(c *Config) { set(p, c) }).wantStart(tt.starts)
+				run := p.restart(t, serviceName, func(c *Config) { set(p, c) })
+				run.wantStart(tt.starts)
+				if !tt.starts && tt.missing == "" {
+					run.refused(exit.Disagree, "foreign-data", "hostAliases")
+				}
 			})
 		}
 	}

@@ -124,6 +124,9 @@ func (c OtherPodCheck) WithSource(ctx context.Context, l Lookup, f Finding) Find
 		return f
 	}
 	f = c.podConflict(running)
+	if agrees {
+		exit.Refusal(f.Mismatch).Note += " If this is no copy, and the stored host leads here through NAT, add that host to hostAliases."
+	}
 	if !c.Dry {
 		f.waitUntilTimeout()
 	}
