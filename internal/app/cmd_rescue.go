@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/internal/start/setup"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -31,10 +32,11 @@ type rescueOptions struct {
 	etcd         string
 	bumpRevision uint64
 	dryRun       bool
+	wrong        wrongValues
 }
 
 func (a *app) rescueCommand() command {
-	var o rescueOptions
+	o := rescueOptions{wrong: make(wrongValues)}
 	const survivors = "client `URL`s of the members that still run (default: those of the discovered peers)"
 	return command{
 		name:  "rescue",
@@ -67,7 +69,7 @@ Old data is moved aside only after all nodes have committed to the new cluster.
 
 Exit statuses: 0 done; 34 a member does not answer; 42 a condition does not hold, or
 an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
-		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.access.flags(survivors), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), o.wrong.lenient(o.discovery.flags(defaultTimeout)), o.access.flags(survivors), []cli.Flag{
 			&cli.StringFlag{
 				Name: "as-member", Destination: &o.asMember,
 				Usage: "take the place of the member with this `ID`",
@@ -126,6 +128,14 @@ an etcd runs; 43 the data belongs to another cluster; 44 it cannot be read.`,
 }
 
 func (a *app) runRescue(c *cli.Context, o *rescueOptions) error {
+	if err := errors.Join(o.wrong.err(), setup.CheckTimeout(o.discovery.timeout)); err != nil {
+		if !o.ifNeeded {
+			return exit.Usage(err)
+		}
+		// This run comes before every start, and a wrong --timeout must not stop a member with data.
+		exit.Describe(exit.Usage(err)).Warn(a.log)
+		o.discovery.timeout = defaultTimeout
+	}
 	if o.rebirth && o.asMember != "" {
 		return exit.UsageWithHints("--rebirth and --as-member cannot be combined",
 			"--rebirth makes a new cluster from the newest disk", "--as-member takes the place of a member that never started")
