@@ -16,6 +16,8 @@ const (
 	// maxPauseFactor limits the pause after a failed comparison to a multiple of its duration. So a
 	// failure that costs the members nothing, such as a closed port, is always retried soon.
 	maxPauseFactor = 16
+	// maxHashPause limits that pause for any database.
+	maxHashPause = 20 * time.Minute
 )
 
 // hashLimit is the time limit for a comparison of databases of size bytes.
@@ -28,15 +30,19 @@ func hashLimit(size int64) time.Duration {
 type hashBackoff struct {
 	pause time.Duration
 	until time.Duration // since boot
-	why   reason        // of the last failure
+	why   reason        // is reported during the pause
 }
 
-// failed doubles the pause, which is at least as long as the failed comparison.
+// failed doubles the pause, which starts at the duration of the failed comparison.
 func (b *hashBackoff) failed(began, now time.Duration, why reason) {
 	took := now - began
-	b.pause = min(max(2*b.pause, took), maxPauseFactor*took)
+	b.pause = min(max(2*b.pause, took), maxPauseFactor*took, maxHashPause)
 	b.until = now + b.pause
 	b.why = why
+	if b.pause > promotePause {
+		b.why.cause += ", so comparisons pause for " + b.pause.Round(time.Second).String()
+		b.why.hint = "check the members' load and peer ports, then run etcdinit promote here to compare at once"
+	}
 }
 
 // compareWithin is compareHashes with a time limit. It starts a pause if there is no result.

@@ -31,7 +31,7 @@ func (h slowHasher) Hash(ctx context.Context, m etcdclient.Member, revision int6
 
 func TestSlowComparisons(t *testing.T) {
 	t.Parallel()
-	const expired = "comparing the keys took more than 1m0s"
+	const expired = "comparing the keys took more than 1m0s, so comparisons pause for 16m0s"
 	for name, tt := range map[string]struct {
 		size    int64
 		each    time.Duration
@@ -43,7 +43,7 @@ func TestSlowComparisons(t *testing.T) {
 		"8 GiB on busy members":    {size: 8 << 30, each: 50 * time.Second, starts: []int{0}},
 		"the last hash expires":    {each: 25 * time.Second, starts: []int{0, 2, 5, 10, 19, 36, 53}, want: expired},
 		"the first hashes differ":  {each: 25 * time.Second, differs: true, starts: []int{0, 2, 5, 10, 19, 36, 53}, want: expired},
-		"slow hashes fail in time": {size: 2e9, each: time.Minute, err: errors.New("reset"), starts: []int{0, 4, 10, 20, 38}, want: "reset"},
+		"slow hashes fail in time": {size: 8e9, each: 3 * time.Minute, err: errors.New("reset"), starts: []int{0, 12, 30, 56}, want: "20m0s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := clustertest.New()
