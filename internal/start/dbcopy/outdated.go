@@ -26,11 +26,12 @@ func (r *reader) checkTail(index uint64, now etcdclient.Status) error {
 }
 
 // awaitOutdated returns why a copy that began at the status before can no longer be used, or nil when
-// ctx ends. The stream must have ended, because a failed request would break it.
+// ctx ends. It avoids r.link, whose connection a canceled request would close. Behind a load balancer,
+// the next one may lead to another member.
 func (r *reader) awaitOutdated(ctx context.Context, before etcdclient.Status) error {
 	for sleep.For(ctx, donorInterval) == nil {
-		now, err := r.status(ctx)
-		if err != nil {
+		now, err := r.beside.Status(ctx, r.donor.Endpoint)
+		if err != nil || now.MemberID != before.MemberID {
 			continue // The donor is asked again after the check.
 		}
 		if now.Term != before.Term {

@@ -31,14 +31,12 @@ func TestDonorIsPolledDuringTheCheck(t *testing.T) {
 	}{
 		"just in time":           {during: etcdclient.Status{MemberID: 1, Term: 1, Applied: 1 + lateTail}, copies: 1},
 		"too many entries":       {during: etcdclient.Status{MemberID: 1, Term: 1, Applied: 2 + lateTail}, copies: 1, want: "4501 entries"},
-		"a survivor":             {during: etcdclient.Status{MemberID: 1, Term: 1, Applied: 2 + lateTail}, slow: true, copies: 1},
+		"a survivor":             {slow: true, copies: 1},
 		"a new term":             {during: etcdclient.Status{MemberID: 1, Term: 2, Applied: 1}, copies: 2},
 		"another member answers": {during: etcdclient.Status{MemberID: 2, Term: 2, Applied: 2 + lateTail}, copies: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			link := &scripted{
-				statuses: []etcdclient.Status{before, before, tt.during, before}, image: func() io.Reader { return bytes.NewReader(data) },
-			}
+			link := &scripted{statuses: []etcdclient.Status{before}, image: func() io.Reader { return bytes.NewReader(data) }}
 			checking, progressed := false, false
 			r := reader{
 				link: link, donor: Donor{ID: 1}, spec: seed.Spec{DataDir: t.TempDir()}, log: zap.NewNop(), slow: tt.slow,
@@ -49,6 +47,9 @@ func TestDonorIsPolledDuringTheCheck(t *testing.T) {
 						<-time.After(2 * StallTime)
 					}
 				},
+			}
+			if !tt.slow {
+				r.beside = &scripted{statuses: []etcdclient.Status{before, tt.during, before}}
 			}
 			_, err := r.read(t.Context())
 			if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) || link.opened != tt.copies {
