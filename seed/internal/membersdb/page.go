@@ -257,7 +257,8 @@ func (p *pageFile) read(id uint64, n int64) (data []byte, err error) {
 	return data, nil
 }
 
-// part is a part of the page, within its size.
+// part is a part of the page, within its size. Outside a quick walk it may have up to maxPage bytes, if
+// both the page's header and the entry claim that much. A lower limit would refuse what etcd accepts.
 func (pg *page) part(at, size uint64) ([]byte, error) {
 	if at+size <= uint64(len(pg.data)) {
 		return pg.data[at : at+size], nil
