@@ -4,21 +4,21 @@ import (
 	"context"
 	"io"
 
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
-	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
 )
 
 // checkPages checks the database of a snapshot that was read to its end. That can take minutes, so it
-// keeps calling progress, and fails when ctx ends. The caller must not report that failure as damage.
-func checkPages(ctx context.Context, db io.ReaderAt, sum snapfile.Sum, progress func(read, size int64)) (*membersdb.Contents, error) {
-	report := withTotal(sum.FileSize, progress)
+// reports each read, and fails when ctx ends. The caller must not report that failure as damage.
+func checkPages(ctx context.Context, db io.ReaderAt, size int64) (*membersdb.Contents, error) {
+	report := checktrace.Hook(ctx)
 	return membersdb.CheckIn(readerAtFunc(func(p []byte, offset int64) (int, error) {
-		report(sum.FileSize)
+		report()
 		if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
 		return db.ReadAt(p, offset)
-	}), sum.Size)
+	}), size)
 }
 
 type readerAtFunc func([]byte, int64) (int, error)

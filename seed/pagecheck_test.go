@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -38,16 +39,21 @@ func TestPageCheckEndsWithItsContext(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			s := source(data)
+			ends := 0
 			s.Progress = func(read, size int64) {
-				if read != size || size != int64(len(data)) {
-					return
+				if read == size {
+					ends++
 				}
+			}
+			err = read(checktrace.With(ctx, func() {
 				calls++
 				if calls == call {
 					cancel(signal)
 				}
+			}), s)
+			if ends != 1 {
+				t.Errorf("%s: Progress reported the end of the stream %d times", name, ends)
 			}
-			err = read(ctx, s)
 			return calls, err
 		}
 		calls, err := interruptAt(0)

@@ -34,8 +34,7 @@ type Snapshot struct {
 	Over bool
 	// Whole keeps the database byte for byte: it is not rewritten (see Plan.Fed).
 	Whole bool
-	// Progress, if not nil, is called with the bytes read and the size. The calls continue while the
-	// database is checked. Both numbers are then the length of the stream.
+	// Progress, if not nil, is called with the bytes read and the size.
 	Progress func(read, size int64)
 }
 
@@ -127,7 +126,7 @@ func ReadSnapshot(ctx context.Context, path string, unchecked bool, progress fun
 	if membersdb.InUse(f, lockWait) {
 		return nil, inUse(path)
 	}
-	c, err := checkPages(ctx, f, sum, progress)
+	c, err := checkPages(ctx, f, sum.Size)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

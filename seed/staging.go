@@ -146,7 +146,7 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 		}
 	}
 	if err == nil {
-		err = syncAndCheck(ctx, db, s, sum)
+		err = syncAndCheck(ctx, db, s.Name, sum.Size)
 	}
 	if err == nil && !s.Whole {
 		if err = snapshotDamage(s.Name, membersdb.SkipScan(db)); err == nil {
@@ -175,15 +175,15 @@ func fill(ctx context.Context, dir *stage.Dir, r io.Reader, file packed, s Snaps
 }
 
 // syncAndCheck checks the pages of a copied database while the disk makes it durable.
-func syncAndCheck(ctx context.Context, db *os.File, s Snapshot, sum snapfile.Sum) error {
+func syncAndCheck(ctx context.Context, db *os.File, name string, size int64) error {
 	synced := make(chan error, 1)
 	go func() { synced <- db.Sync() }()
-	_, damage := checkPages(ctx, db, sum, s.Progress)
+	_, damage := checkPages(ctx, db, size)
 	err := <-synced
 	if damage != nil && ctx.Err() != nil {
 		return cmp.Or(err, context.Cause(ctx))
 	}
-	return cmp.Or(err, snapshotDamage(s.Name, damage))
+	return cmp.Or(err, snapshotDamage(name, damage))
 }
 
 // snapshotDamage turns the error of a database's reader into one about the snapshot, unless the disk

@@ -49,7 +49,7 @@ func ReadStream(ctx context.Context, s Snapshot, tmp string) (*Content, error) {
 	if err != nil {
 		return nil, cannotCopy(err)
 	}
-	c, err := checkPages(ctx, db, sum, s.Progress)
+	c, err := checkPages(ctx, db, sum.Size)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -68,11 +69,13 @@ func (a *app) runSnapshotStatus(c *cli.Context, o *statusOptions) error {
 		return exit.UsageWithHints("snapshot status needs exactly one file", "usage: etcdinit snapshot status [flags] FILE")
 	}
 	pace := progress.NewPace()
-	content, err := a.readSnapshot(c.Context, o, path, func(read, size int64) {
-		if text, due := pace.TextOrChecking(read, size); due {
+	show := func(text string, due bool) {
+		if due {
 			a.progress.Show(progress.Wait{For: "the snapshot", Cause: text, Next: time.Second})
 		}
-	})
+	}
+	ctx := checktrace.With(c.Context, func() { show(pace.Checking()) })
+	content, err := a.readSnapshot(ctx, o, path, func(read, size int64) { show(pace.Text(read, size)) })
 	a.progress.Clear()
 	if e, ok := errors.AsType[*seed.Error](err); ok && e.Kind == seed.Invalid && e.Err == nil {
 		return &exit.Error{Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: e.Msg}

@@ -43,14 +43,6 @@ func (p *Pace) Checking() (text string, due bool) {
 	return text, true
 }
 
-// TextOrChecking reports the progress of a seed.Snapshot, which is checked once all of it is read.
-func (p *Pace) TextOrChecking(read, size int64) (text string, due bool) {
-	if read == size {
-		return p.Checking()
-	}
-	return p.Text(read, size)
-}
-
 // Last is the most recent text.
 func (p *Pace) Last() string { return p.last }
 

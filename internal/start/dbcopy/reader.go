@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -157,7 +158,16 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 	// The first bytes do not show the speed, because a stream may start late. But if the copy is given
 	// up, the time for this sample is lost, so it is a small part of the database.
 	sample := min(smallDB, status.DBSize/20)
-	staged, err := seed.Stage(watched, r.spec, seed.Snapshot{
+	traced := checktrace.With(watched, func() {
+		if r.beside != nil {
+			startPolling()
+		}
+		if r.onData != nil {
+			r.onData()
+		}
+		r.showProgress(pace.Checking())
+	})
+	staged, err := seed.Stage(traced, r.spec, seed.Snapshot{
 		Name: "the database of " + r.donor.ID.String() + " at " + r.donor.Endpoint, Whole: true, Over: r.over, Room: status.DBSize,
 		Open: func(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
 			transfer.Progress()
@@ -171,15 +181,7 @@ func (r *reader) stage(ctx context.Context, status etcdclient.Status) (*seed.Sta
 			}
 			return body, -1, time.Time{}, nil
 		},
-		Progress: func(read, size int64) {
-			if read == size { // The stream has ended, and the database is being checked.
-				startPolling()
-				if r.onData != nil {
-					r.onData()
-				}
-				r.showProgress(pace.Checking())
-				return
-			}
+		Progress: func(read, _ int64) {
 			if !measured && read >= sample && time.Since(began) >= rateTime {
 				asked := time.Now()
 				rate = r.writeRate(watched, status, began)

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -151,9 +152,8 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 		}
 		return r, size, modified, err
 	}
-	s.Progress = func(read, size int64) {
+	report := func(text string, due bool) {
 		moved()
-		text, due := pace.TextOrChecking(read, size)
 		if !due {
 			return
 		}
@@ -162,7 +162,9 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 			a.Barrier.SetContent("a snapshot that it is still reading (" + text + ")")
 		}
 	}
-	staged, err := a.Stage(ctx, s)
+	s.Progress = func(read, size int64) { report(pace.Text(read, size)) }
+	traced := checktrace.With(ctx, func() { report(pace.Checking()) })
+	staged, err := a.Stage(traced, s)
 	if err != nil {
 		return a.handleReadError(ctx, s.Name, err, pace.Last())
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/checktrace"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/stall"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
@@ -49,6 +50,7 @@ func (s *Source) Check(ctx context.Context, o CheckOptions) (*seed.Content, erro
 			progress.Pause() // the stream has its own guard
 			return seed.ReadStream(ctx, file, o.TempDir)
 		}
+		ctx = checktrace.With(ctx, progress.Progress)
 		return seed.ReadSnapshot(ctx, file.Name, o.Unchecked, func(read, size int64) {
 			progress.Progress()
 			o.OnRead(read, size)

@@ -58,8 +58,6 @@ type Sum struct {
 	SHA256 string // of the database, in hexadecimal
 	// File is the SHA-256 of everything that was read, as printed by sha256sum.
 	File string
-	// FileSize is the number of bytes that were read.
-	FileSize int64
 	// Verified means that a correct digest followed the database.
 	Verified bool
 }
@@ -184,7 +182,6 @@ func (c *copier) end(unchecked bool) (Sum, error) {
 		_, _ = c.database.Write(c.tail) // the file is the database and its digest
 	}
 	s.File = c.sum()
-	s.FileSize = c.read
 	return s, nil
 }
 
