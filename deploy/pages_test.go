@@ -136,7 +136,7 @@ func TestRunningStatefulSetPatch(t *testing.T) {
 {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd, namespace: own}, spec: {template: {spec: {containers: [
   {name: sidecar, command: [sleep]},
   {name: etcd, %s, startupProbe: {tcpSocket: {port: 2379}}, livenessProbe: {tcpSocket: {port: 2379}}}]}}}}`
-	const operations = "  patch: |\n"
+	const operation = "    - {op:"
 	blocks := yamlBlocks(t, "../docs/add-to-running-statefulset.md")
 	addCommand := "    " + blocks["A Helm chart"][1] + "\n"
 	for _, tt := range []struct{ name, fields, firstOperation, afterPrefix, args string }{
@@ -146,17 +146,17 @@ func TestRunningStatefulSetPatch(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			all := kustomizeFiles(t, map[string]string{
-				"kustomization.yaml": strings.Replace(blocks["A Helm chart"][0], operations, operations+tt.firstOperation, 1),
+				"kustomization.yaml": strings.Replace(blocks["A Helm chart"][0], operation, tt.firstOperation+operation, 1),
 				"rendered.yaml":      fmt.Sprintf(chart, tt.fields),
 				"prepare.yaml":       blocks["Prepare the StatefulSet"][1],
-				"etcdinit.yaml":      blocks["Add the prefix"][0],
+				"etcdinit.yaml":      strings.Replace(blocks["Add the prefix"][0], "port: 2379", "port: 2381", 1), // as for client TLS
 			})
 			expect(t, all["Service own/etcd"], map[string]string{"spec": "{clusterIP: None}"})
 			expect(t, all["StatefulSet own/etcd"], map[string]string{"spec/podManagementPolicy": "Parallel"})
 			expect(t, at(podSpec(all["StatefulSet own/etcd"]), "containers"), map[string]string{
 				"etcd/command":       "[/opt/etcdinit/etcdinit, exec, --timeout=0, --log-format=console, --, " + tt.afterPrefix + "]",
 				"etcd/args":          tt.args,
-				"etcd/startupProbe":  "{httpGet: {path: /readyz, port: 2379}, periodSeconds: 2, failureThreshold: 1800}",
+				"etcd/startupProbe":  "{httpGet: {path: /readyz, port: 2381}, periodSeconds: 2, failureThreshold: 1800}",
 				"etcd/livenessProbe": "{tcpSocket: {port: 2379}}",
 				"sidecar":            "{name: sidecar, command: [sleep]}",
 			})
