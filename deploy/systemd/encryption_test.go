@@ -57,8 +57,9 @@ func TestEncryptionStepsSetARecipientOrFail(t *testing.T) {
 				}
 				return
 			}
-			if stepsErr != nil || !slices.Contains(settings, "ETCDINIT_AGE_RECIPIENT="+tt.recipient) {
-				t.Errorf("the steps end with %v and write %.80q, want the last public key\n%s", stepsErr, settings, out)
+			want := []string{before, "ETCDINIT_AGE_RECIPIENT=" + tt.recipient, "ETCDINIT_AGE_IDENTITY_FILE=" + etc + "/backup-key.txt", ""}
+			if stepsErr != nil || !slices.Equal(settings, want) {
+				t.Errorf("the steps end with %v and write %.80q, want %.80q\n%s", stepsErr, settings, want, out)
 			}
 		})
 	}
