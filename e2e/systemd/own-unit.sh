@@ -182,12 +182,17 @@ own_unit() {
 	step "a plain unit: the same with flags"
 
 	# The data directory is behind systemd's link into /var/lib/private, which the user etcd cannot follow.
-	dynamic=$'DynamicUser=yes\nUser=dynamic\nStateDirectory=dynamic'
+	dynamic=$'DynamicUser=yes\nUser=dynamic\nStateDirectory=dynamic\nSupplementaryGroups=etcd'
 	on 42 sh -ec "systemctl stop etcd; chmod 0644 /etc/etcd/peer.key
 		sed -i 's|/var/lib/etcd/default|/var/lib/dynamic/default|' /etc/etcd/etcd.yaml /$own_dropin
 		echo '$dynamic' | tee -a /$own_dropin >>$own_services/config.conf; systemctl daemon-reload"
 	own_replace 1 /var/lib/dynamic/default
 	on 42 test -d /var/lib/private/dynamic/default/member || fail "the unit has no dynamic user"
+	backup_key
+	must 42 encrypt $backup
+	on 42 sh -ec "echo SNAPSHOT_LOCATION=/var/lib/dynamic >>$settings"
+	save 42
+	on 42 sh -c 'ls /var/lib/dynamic/*.age' >/dev/null || fail "the dynamic user has saved no encrypted snapshot"
 	step "a plain unit: the same with DynamicUser="
 
 	complete $own_page

@@ -192,6 +192,12 @@ restricted_private_listener() {
 	own_replace 2
 	restricted_as_before || fail "$flag admits other clients"
 	step "a private listener: the same with one file on all machines"
+
+	on 64 systemctl stop etcd
+	on 64 sh -ec "$(block $operations leave | head -n 1) $flag --owner etcd" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "leave: init fails"; }
+	on 64 sh -ec "rm /$own_dropin; sed -i s/etcd.yaml/plain.yaml/ /etc/systemd/system/etcd.service; systemctl daemon-reload; systemctl start etcd"
+	until_ok 30 "the same clients without etcdinit" restricted_as_before
+	step "a private listener: the same after a member has stopped using etcdinit"
 	own_poweroff
 }
 
