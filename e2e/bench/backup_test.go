@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 
@@ -35,12 +34,17 @@ func BenchmarkSave(b *testing.B) {
 				save[3] = inS3
 				peer = append(peer, append([]string{"curl"}, s3.Curl("etcd/snapshot.db", "--upload-file", "out/snapshot.db")...))
 			}
-			measure := func(commands ...[]string) sample { return measureSave(b, h, s3, commands...) }
-			others := []variant{{"etcdctl", func() sample { return measure(peer...) }}}
-			if format, ok := strings.CutPrefix(to, "S3-"); ok { // for its memory; the values compress too well for its time to count
+			others := []variant{{"etcdctl", func() sample {
+				defer prepareSave(h, s3)()
+				return inTurn(b, h, peer...)
+			}}}
+			if format, ok := strings.CutPrefix(to, "S3-"); ok { // for its memory; the values are too random for its time to count
 				save, others = append(save, "--compress", format), nil
 			}
-			bin.compare(b, func(etcdinit string) sample { return measure(append([]string{etcdinit}, save...)) }, others...)
+			bin.compare(b, func(etcdinit string) sample {
+				defer prepareSave(h, s3)()
+				return runLimited(b, h, etcdinit, save...)
+			}, others...)
 		})
 	}
 }
@@ -60,7 +64,8 @@ func BenchmarkEncrypt(b *testing.B) {
 				s3, location = l.SeaweedFS(l.Host("s3")), inS3
 			}
 			save := func(etcdinit string, more ...string) sample {
-				return measureSave(b, h, s3, append([]string{etcdinit, "snapshot", "save", endpoints, location, "--require-restorable"}, more...))
+				defer prepareSave(h, s3)()
+				return runLimited(b, h, etcdinit, append([]string{"snapshot", "save", endpoints, location, "--require-restorable"}, more...)...)
 			}
 			bin.compare(b, func(etcdinit string) sample { return save(etcdinit, "--age-recipient", key.Recipient().String()) },
 				variant{"plain", func() sample { return save(bin.current) }})
@@ -82,18 +87,18 @@ func serveDatabase(b *testing.B, etcdinit string, megabytes int) (*lab.Lab, *lab
 	return l, h, "--endpoints=" + server.Endpoint()
 }
 
-// measureSave runs commands that save to the directory out, or to s3 unless that is nil. It then
-// removes what they have saved.
-func measureSave(b *testing.B, h *lab.Host, s3 *lab.S3, commands ...[]string) sample {
-	b.Helper()
+// prepareSave prepares a save to the directory out, or to s3 unless that is nil. The function that it
+// returns removes what was saved.
+func prepareSave(h *lab.Host, s3 *lab.S3) (remove func()) {
 	h.MustRun("mkdir", "out")
-	total := inTurn(b, h, commands...)
-	h.Wipe("out")
-	if s3 != nil { // SeaweedFS frees the space of deleted objects late, but that of a bucket at once
-		h.MustRun("curl", s3.Curl("", "--request", "DELETE")...)
-		h.MustRun("curl", s3.Curl("", "--request", "PUT")...)
+	h.MustRun("sync")
+	return func() {
+		h.Wipe("out")
+		if s3 != nil { // SeaweedFS frees the space of deleted objects late, but that of a bucket at once
+			h.MustRun("curl", s3.Curl("", "--request", "DELETE")...)
+			h.MustRun("curl", s3.Curl("", "--request", "PUT")...)
+		}
 	}
-	return total
 }
 
 // BenchmarkFromS3 measures the restore of one member from S3, against a download with curl
@@ -114,7 +119,9 @@ func BenchmarkFromS3(b *testing.B) {
 		}
 		bin.compare(b, func(etcdinit string) sample {
 			args := initAlone(h, "--etcd-version", "3.7.0", "--restore-snapshot", inS3, "--replace-after=0s") // no wait after a boot
-			return measure(append([]string{etcdinit}, args...))
+			defer h.Wipe("data")
+			h.MustRun("sync")
+			return runLimited(b, h, etcdinit, args...)
 		}, variant{"etcdutl", func() sample {
 			return measure(append([]string{"curl"}, s3.Curl(key, "--output", "snapshot.db")...), []string{
 				l.Tool("etcd-3.7/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data",
@@ -122,21 +129,4 @@ func BenchmarkFromS3(b *testing.B) {
 			})
 		}})
 	})
-}
-
-// inTurn runs commands one after the other, and returns their total time, CPU time and highest memory.
-// It first writes out what earlier runs left in the page cache.
-func inTurn(b *testing.B, h *lab.Host, commands ...[]string) sample {
-	b.Helper()
-	h.MustRun("sync")
-	total := sample{}
-	for _, command := range commands {
-		began := time.Now()
-		p := h.Start(command[0], command[1:]...)
-		total["memory-B"] = max(total["memory-B"], peakMemory(p))
-		succeed(b, p)
-		total[timeUnit] += float64(p.Ended().Sub(began))
-		total["cpu-ns"] += float64(p.CPU())
-	}
-	return total
 }

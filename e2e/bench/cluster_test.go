@@ -97,18 +97,21 @@ func (c *cluster) awaitReconfigurable() {
 }
 
 // join makes a host a voter of the running cluster with etcdinit, and returns the time of each step.
+// The other values are those of init.
 func (c *cluster) join(etcdinit string, h *lab.Host, flags ...string) sample {
 	c.b.Helper()
-	began := time.Now()
-	c.start(etcdinit, h, flags...)
+	steps := runLimited(c.b, h, etcdinit, c.initArgs(flags...)...)
+	c.etcd[slices.Index(c.hosts, h)] = h.Etcd(c.version, "--config-file", "run.yaml")
 	seeded := time.Now()
 	promote := h.Start(etcdinit, "promote", "--wait", "--timeout", "3m", "--config-file", "etcd.yaml")
 	c.etcd[slices.Index(c.hosts, h)].WaitLog("ready to serve client requests", 3*time.Minute)
 	serving := time.Now()
 	succeed(c.b, promote)
-	return sample{
-		"init-ns": float64(seeded.Sub(began)), "etcd-start-ns": float64(serving.Sub(seeded)), "promote-ns": float64(time.Since(serving)),
-	}
+	steps["init-ns"] = steps[timeUnit]
+	steps["etcd-start-ns"] = float64(serving.Sub(seeded))
+	steps["promote-ns"] = float64(time.Since(serving))
+	delete(steps, timeUnit)
+	return steps
 }
 
 // joinStock makes a host a voter with etcdctl: it adds a learner and promotes it as soon as etcd

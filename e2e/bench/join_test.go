@@ -49,18 +49,15 @@ func BenchmarkReplace(b *testing.B) {
 func BenchmarkJoin(b *testing.B) {
 	bin := build(b)
 	rate := setting(b, "ETCDINIT_BENCH_WRITES", 100)
-	for _, link := range []struct {
-		speed     string // as tc takes it, or unlimited
-		megabytes int
-	}{
-		{unlimited, defaultMegabytes}, // The cores that all hosts share are the bottleneck.
-		{"200mbit", 400},              // The link is the bottleneck, as between real hosts.
+	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
+	for _, speed := range []string{
+		unlimited, // The cores that all hosts share are the bottleneck.
+		"200mbit", // The link is the bottleneck, as between real hosts.
 	} {
-		megabytes := setting(b, "ETCDINIT_BENCH_MB", link.megabytes)
-		b.Run(fmt.Sprintf("link=%s/MB=%d/writes=%d", link.speed, megabytes, rate), func(b *testing.B) {
+		b.Run(fmt.Sprintf("link=%s/MB=%d/writes=%d", speed, megabytes, rate), func(b *testing.B) {
 			c := newCluster(b, 4, defaults())
-			if link.speed != unlimited {
-				c.limitLinks(link.speed)
+			if speed != unlimited {
+				c.limitLinks(speed)
 			}
 			snapshot := writeSnapshot(b, bin.current, c.hosts[0], megabytes)
 			c.boot(bin.current, "--restore-snapshot", snapshot, "--restore-bump-revision", "0", "--etcd-version", c.version+".0")
@@ -70,7 +67,7 @@ func BenchmarkJoin(b *testing.B) {
 	}
 }
 
-// unlimited is the speed of a link that is not throttled.
+// unlimited names a link that is not throttled, or a run without a memory limit.
 const unlimited = "unlimited"
 
 // limitLinks limits the rate at which each host sends.
