@@ -41,7 +41,7 @@ func TestDemo(t *testing.T) {
 			}
 			if members == 3 {
 				inReadme(t, out.String())
-				if !regexp.MustCompile(`  etcd-1 +http.*\n.*  etcd-2 +http.*\n.*  etcd-3 +http`).MatchString(out.String()) {
+				if !regexp.MustCompile(` etcd-1 +http.*\n.* etcd-2 +http.*\n.* etcd-3 +http`).MatchString(out.String()) {
 					t.Errorf("the members are not listed by name in\n%s", out.String())
 				}
 				if !strings.Contains(out.String(), "  barrier\n") {

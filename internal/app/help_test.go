@@ -35,7 +35,7 @@ func TestInitHelpShowsTheQuickStart(t *testing.T) {
 }
 
 func TestHelpFits100Columns(t *testing.T) {
-	flagLine := regexp.MustCompile(`^   --\S.*  \S`)
+	flagLine := regexp.MustCompile(`^ {3}--\S.* {2}\S`)
 	names := slices.Collect(maps.Keys(everyCommand(new(app).commands())))
 	for _, name := range append(names, "") {
 		for _, flag := range []string{"--help", "--help-all"} {

@@ -20,7 +20,7 @@ func TestSupportedVersionsNameThePinnedTools(t *testing.T) {
 	} {
 		pin := read(t, "tools/pinned/"+file)
 		version := regexp.MustCompile(regexp.QuoteMeta(before) + `([0-9.]+)`).FindStringSubmatch(pin)
-		if version == nil || !strings.Contains(page, version[1]) {
+		if len(version) < 2 || !strings.Contains(page, version[1]) {
 			t.Errorf("docs/versions.md lacks the version of tools/pinned/%s: %q", file, version)
 		}
 	}
