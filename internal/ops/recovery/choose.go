@@ -41,6 +41,32 @@ func (b *recovery) Recovery() *diagnosis.Recovery {
 	return &diagnosis.Recovery{Of: b.Of, DataDir: b.dataDir, Chosen: b.chosen}
 }
 
+// Observe implements restore.SnapshotSource. A member ends its dry run once it has exchanged reports with
+// all others, so even a round that is cut short may bring the only copy of its report. With RunIfNeeded,
+// that member then starts etcd, which must not end the dry run of a slower member.
+func (b *recovery) Observe(view *barrier.View) {
+	if b.Of != 0 {
+		return
+	}
+	b.collect(view)
+	for i := range view.Peers {
+		p := &view.Peers[i]
+		if b.ifNeeded && b.answered[p.Member.ID] && b.runsOnReportedDisk(p) {
+			p.HideEtcd("an etcd that has started after its dry run")
+		}
+	}
+}
+
+// runsOnReportedDisk reports whether the peer is an etcd of the cluster that it has reported, and this
+// disk has no other cluster.
+func (b *recovery) runsOnReportedDisk(p *barrier.PeerView) bool {
+	report, reported := b.reports[p.Member.ID]
+	if !reported || !p.Status.Etcd() || p.Last.ClusterID != report.Past.ClusterID {
+		return false
+	}
+	return b.here == nil || b.position.ClusterID == p.Last.ClusterID
+}
+
 // Outdated implements restore.SnapshotSource.
 func (b *recovery) Outdated(view *barrier.View) bool {
 	return b.chosen && HasNewer(view, b.Of, b.newest)
@@ -102,8 +128,9 @@ func (b *recovery) needed(peers *restore.Peers) error {
 	if !b.ifNeeded {
 		return nil
 	}
+	etcdRuns := peers.View.CountEtcds() > 0 // That etcd may need this member for its quorum.
 	for id := range b.reports {
-		if !b.answered[id] {
+		if !b.answered[id] && !etcdRuns {
 			return nil
 		}
 	}

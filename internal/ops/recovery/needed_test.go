@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/progress"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -43,10 +46,9 @@ func (n *node) serveEtcd(t *testing.T, cluster types.ID) (stop func()) {
 }
 
 // ifNeeded runs RunIfNeeded, and describes its end: "recovered", "surveyed", "skipped: WHY" or the error.
-func ifNeeded(t *testing.T, r Options) string {
-	t.Helper()
+func ifNeeded(ctx context.Context, r Options) string {
 	r.OnSurvey = func(Survey) {}
-	result, err := RunIfNeeded(t.Context(), r)
+	result, err := RunIfNeeded(ctx, r)
 	skipped, isSkipped := errors.AsType[*SkippedError](err)
 	switch {
 	case isSkipped:
@@ -99,7 +101,7 @@ func TestIfNeededTable(t *testing.T) {
 				for _, n := range nodes {
 					r := Options{Node: n.config(t, timeout), Of: of}
 					runs.Go(func() {
-						if got := ifNeeded(t, r); !strings.HasPrefix(got, want) {
+						if got := ifNeeded(t.Context(), r); !strings.HasPrefix(got, want) {
 							t.Errorf("%s: %q, want %q", n.name, got, want)
 						}
 					})
@@ -158,7 +160,7 @@ func TestIfNeededCountsTheDisksOfWaitingMembers(t *testing.T) {
 	for _, n := range nodes {
 		r := Options{Node: n.config(t, labTime), Of: cluster}
 		runs.Go(func() {
-			if got := ifNeeded(t, r); !strings.HasPrefix(got, "skipped: enough members") {
+			if got := ifNeeded(t.Context(), r); !strings.HasPrefix(got, "skipped: enough members") {
 				t.Errorf("%s: %s", n.name, got)
 			}
 			n.serveEtcd(t, cluster)
@@ -185,12 +187,125 @@ func TestIfNeededRecoversAfterTheLastEtcdStops(t *testing.T) {
 				<-waiting
 				stop()
 			}
-			if got := ifNeeded(t, r); got != "recovered" {
+			if got := ifNeeded(t.Context(), r); got != "recovered" {
 				t.Errorf("%s: %s", n.name, got)
 			}
 		})
 	}
 	runs.Wait()
+}
+
+// m2 starts etcd after its own run, while m1 still waits for m3.
+func TestIfNeededWhenAFasterMemberStartsEtcd(t *testing.T) {
+	t.Parallel()
+	const waitsForEtcd = "all members to stop"
+	for _, tt := range []struct {
+		name, nodes, want string
+		confirmed         bool
+		m2NeverAsks       bool
+		m3NeverAsks       bool
+	}{
+		{name: "a dry run", nodes: "EDE", want: "surveyed"},
+		{name: "a confirmed run", nodes: "EDE", confirmed: true, want: waitsForEtcd},
+		{name: "m2 has not finished its dry run", nodes: "EDE", m2NeverAsks: true, want: waitsForEtcd},
+		{name: "m2 has reported an empty disk", nodes: "DEE", want: "skipped: enough members are running"},
+		{name: "m1 has another cluster", nodes: "NDE", want: "skipped: m2 runs in another cluster"},
+		{name: "the etcd needs m1 for its quorum", nodes: "DDE", m3NeverAsks: true, want: "skipped: enough members have their data"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			nodes, cluster := arrange(t, tt.nodes)
+			r := Options{Node: nodes[0].config(t, labTime)}
+			if tt.confirmed {
+				r.Of = cluster
+			}
+			m2 := nodes[1].report(t, r.Of)
+			if tt.m3NeverAsks {
+				nodes[2].report(t, r.Of)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+
+			// Each wait of m1 follows a round, so the other members act between two rounds.
+			steps := []func(){
+				func() {
+					if !tt.m2NeverAsks {
+						ask(ctx, m2, nodes[0].name)
+					}
+					must(t, m2.Close())
+					nodes[1].serveEtcd(t, cluster)
+				},
+				func() {
+					if !tt.m3NeverAsks {
+						ask(ctx, nodes[2].report(t, r.Of), nodes[0].name)
+					}
+				},
+			}
+			waitedForEtcd := false
+			r.Node.OnWait = func(w progress.Wait) {
+				if w.For == waitsForEtcd {
+					waitedForEtcd = true
+					cancel()
+				} else if len(steps) > 0 {
+					steps[0]()
+					steps = steps[1:]
+				}
+			}
+			got := ifNeeded(ctx, r)
+			if waitedForEtcd {
+				got = waitsForEtcd
+			}
+			if !strings.HasPrefix(got, tt.want) {
+				t.Errorf("%q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+// The agent repeats a round that a changed address has cut short. By then, the peer may have left.
+func TestDryRunKeepsTheReportOfARepeatedRound(t *testing.T) {
+	t.Parallel()
+	nodes, _ := arrange(t, "ED")
+	own := nodes[0].report(t, 0)
+	peer := nodes[1].report(t, 0)
+	dryRun := recovery{reports: map[string]Survivor{}, answered: map[string]bool{}}
+	first := ask(t.Context(), own, nodes[1].name)
+	dryRun.Observe(&first)
+	must(t, peer.Close())
+	repeated := own.Round(t.Context())
+	repeated.Peers[0].GotAnswer = true
+	if awaited := dryRun.collect(&repeated); len(awaited) > 0 {
+		t.Errorf("the dry run still waits for %s", awaited[0].Member.Name)
+	}
+}
+
+// ask repeats rounds until the named member answers, or labTime has passed.
+func ask(ctx context.Context, b *barrier.Barrier, name string) barrier.View {
+	ctx, cancel := context.WithTimeout(ctx, labTime)
+	defer cancel()
+	answered := func(p barrier.PeerView) bool { return p.Member.Name == name && p.Last.Kind == barrier.Agent }
+	view := b.Round(ctx)
+	for !slices.ContainsFunc(view.Peers, answered) && ctx.Err() == nil {
+		view = b.Round(ctx)
+	}
+	return view
+}
+
+// report serves this node's disk report on its peer port. of is the lost cluster, or 0 for a dry run.
+func (n *node) report(t *testing.T, of types.ID) *barrier.Barrier {
+	t.Helper()
+	config := n.config(t, labTime)
+	own := recovery{Options: Options{Node: config, Of: of}}
+	must(t, own.readPast(n.state(t)))
+	seeded := n.plan(t)
+	plan := barrier.Plan{Digest: "a recovery", Self: seeded.MemberID.String()}
+	for _, m := range seeded.Members {
+		plan.Members = append(plan.Members, barrier.Member{ID: m.ID.String(), Name: m.Name, PeerURLs: m.PeerURLs})
+	}
+	b, err := config.Announce(t.Context(), barrier.Start{State: barrier.Waiting, Plan: plan, LogPosition: &own.position})
+	must(t, err)
+	t.Cleanup(func() { _ = b.Close() }) // The test may have closed it.
+	return b
 }
 
 func TestIfNeededFinishesACommittedRecovery(t *testing.T) {
@@ -199,10 +314,10 @@ func TestIfNeededFinishesACommittedRecovery(t *testing.T) {
 	n := nodes[0]
 	n.bindAgain(t, newest, of, rosterOf(t, inner))
 	must(t, seed.Release(inner[0].state(t)))
-	if got := ifNeeded(t, Options{Node: n.config(t, labTime)}); !strings.HasPrefix(got, "skipped") || n.state(t).Rebirth == "" {
+	if got := ifNeeded(t.Context(), Options{Node: n.config(t, labTime)}); !strings.HasPrefix(got, "skipped") || n.state(t).Rebirth == "" {
 		t.Errorf("the dry run: %s", got)
 	}
-	if got := ifNeeded(t, Options{Node: n.config(t, labTime), Of: of.ClusterID}); got != "recovered" {
+	if got := ifNeeded(t.Context(), Options{Node: n.config(t, labTime), Of: of.ClusterID}); got != "recovered" {
 		t.Errorf("the confirmed run: %s", got)
 	}
 	wantReborn(t, of, n)

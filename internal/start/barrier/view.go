@@ -93,7 +93,7 @@ type PeerView struct {
 	// OnPendingSeed is set for an etcd that was started on a pending seed, of a roster that this agent
 	// proposes or that a peer is committed to.
 	OnPendingSeed bool
-	// HiddenEtcd is set for an etcd that View.HideOtherClusters has hidden.
+	// HiddenEtcd is set for an etcd that HideEtcd has hidden.
 	HiddenEtcd bool
 	// StableList is set if an etcd of this agent's cluster gave the same list twice, at least a second
 	// apart, or a list in which all other members have published.
@@ -146,13 +146,15 @@ func (v *View) HideOtherClusters(own string) {
 		if !p.Status.Etcd() || p.OnPendingSeed || p.Last.ClusterID == own {
 			continue
 		}
-		p.HiddenEtcd = true
-		p.Status = Unknown
-		p.Last = ProbeResult{
-			Peer: p.Last.Peer, Kind: Garbage, URL: p.Last.URL, Addr: p.Last.Addr, ClusterID: p.Last.ClusterID,
-			Detail: "an etcd of another cluster, " + p.Last.ClusterID,
-		}
+		p.HideEtcd("an etcd of another cluster, " + p.Last.ClusterID)
 	}
+}
+
+// HideEtcd makes the peer's etcd count as an unknown process. detail describes it in messages.
+func (p *PeerView) HideEtcd(detail string) {
+	p.HiddenEtcd = true
+	p.Status = Unknown
+	p.Last = ProbeResult{Peer: p.Last.Peer, Kind: Garbage, URL: p.Last.URL, Addr: p.Last.Addr, ClusterID: p.Last.ClusterID, Detail: detail}
 }
 
 // CountEtcds returns the number of peers at which an etcd answers, including hidden ones.

@@ -36,6 +36,8 @@ type SnapshotSource interface {
 	Name() string
 	// Announce adds what the source sends to the other members to the barrier's configuration.
 	Announce(*barrier.Config)
+	// Observe gets the view of every round before the decision does, and may hide etcds in it.
+	Observe(*barrier.View)
 	// Choose returns the snapshot, or the peers whose answers are still needed to choose it.
 	Choose(context.Context, Peers) (Choice, error)
 	// Outdated reports whether the peers' answers overturn the last choice.
@@ -75,6 +77,7 @@ type fixedSource struct{ snapshot seed.Snapshot }
 
 func (f fixedSource) Name() string                { return f.snapshot.Name }
 func (fixedSource) Announce(*barrier.Config)      {}
+func (fixedSource) Observe(*barrier.View)         {}
 func (fixedSource) Outdated(*barrier.View) bool   { return false }
 func (fixedSource) Finish() error                 { return nil }
 func (fixedSource) Recovery() *diagnosis.Recovery { return nil }
