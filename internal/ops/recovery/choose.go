@@ -41,9 +41,9 @@ func (b *recovery) Recovery() *diagnosis.Recovery {
 	return &diagnosis.Recovery{Of: b.Of, DataDir: b.dataDir, Chosen: b.chosen}
 }
 
-// Observe implements restore.SnapshotSource. A member ends its dry run once it has exchanged reports with
-// all others, so even a round that is cut short may bring the only copy of its report. With RunIfNeeded,
-// that member then starts etcd, which must not end the dry run of a slower member.
+// Observe keeps the reports of every round of a dry run, and hides the etcd of a member that has finished.
+// A member ends once it has exchanged reports with all others, so a round that is cut short may bring the
+// only copy of its report. With RunIfNeeded it then starts etcd, which must not end a slower dry run.
 func (b *recovery) Observe(view *barrier.View) {
 	if b.Of != 0 {
 		return
@@ -128,7 +128,7 @@ func (b *recovery) needed(peers *restore.Peers) error {
 	if !b.ifNeeded {
 		return nil
 	}
-	etcdRuns := peers.View.CountEtcds() > 0 // That etcd may need this member for its quorum.
+	etcdRuns := peers.View.CountEtcds() > 0 // A running etcd may need this member for its quorum.
 	for id := range b.reports {
 		if !b.answered[id] && !etcdRuns {
 			return nil
