@@ -120,7 +120,7 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 }
 
 // mayLeave reports whether the members may end without a recovery. Each then stays until the others have
-// its report, and keeps the reports of those that have left.
+// its report or an etcd needs it, and keeps the reports of those that have left.
 func (b *recovery) mayLeave() bool { return b.Of == 0 || b.ifNeeded }
 
 // needed ends a run of RunIfNeeded as soon as the disks that are known make a quorum.
