@@ -46,7 +46,7 @@ func (a *agent) listenForUnlistedEtcd(ctx context.Context) bool {
 		return false
 	}
 	a.bootstrap.callers.Ask(ctx, b, a.plan)
-	if list := a.members(); list.MustChooseCluster() {
+	if list := a.listMode(); list.MustChooseCluster() {
 		return list.ChooseCluster() != decision.NoCluster
 	}
 	for _, answer := range a.bootstrap.callers.Answers {
