@@ -233,23 +233,34 @@ func clusterRows() []Row {
 	basis := func(b Basis) cond { return func(in *Input) bool { return in.Cluster == b } }
 	found := func(in *Input) bool { return in.Cluster.Found() }
 	joins := func(in *Input) bool { return in.Policy.IfRunning == Join || in.Policy.IfRunning == Replace }
-	row := func(rule Rule, peers, out string, when cond, step Step) Row {
-		return rowOf(rule, "empty; no discovery source", peers, out, all(diskIs(DiskEmpty, DiskPrepared), when), step, exit.Unsafe)
-	}
-	return []Row{
-		row(RuleOtherPeerURL, "an etcd has connected here for a member whose peer URL is not configured here",
-			"the disk of a member is probably lost", basis(OtherPeerURL), StepRefuse),
-		row(RuleDisputedCluster, "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
-			"a human must decide, see [which cluster](join.md#which-cluster-is-this-nodes)",
-			basis(Disputed), StepRefuse),
-		row(RuleAmbiguousCluster, "several clusters have the same claim to this node", "wait: it is unknown which one is mine",
-			basis(Ambiguous), StepWait),
-		row(RuleUnansweredCaller, "an etcd has connected here and cannot be asked, or no member of my cluster answers at its URL",
-			"wait: a new cluster is never started",
-			either(basis(UnansweredCaller), all(found, not(anyPeer(runsEtcd)))), StepWait),
-		row(RuleUnrelatedClusterWait, "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", "wait: my cluster may be down",
-			all(basis(Unrelated), joins), StepWait),
-		row(RuleUnrelatedCluster, "etcds answer, and none is of my cluster", "this disk does not belong to them",
-			basis(Unrelated), StepRefuse),
-	}
+	return sharing(Row{when: diskIs(DiskEmpty, DiskPrepared), disk: "empty; no discovery source"}, []Row{
+		{
+			Rule: RuleOtherPeerURL, when: basis(OtherPeerURL), Step: StepRefuse, Status: exit.Unsafe,
+			peers:   "an etcd has connected here for a member whose peer URL is not configured here",
+			outcome: "the disk of a member is probably lost",
+		},
+		{
+			Rule: RuleDisputedCluster, when: basis(Disputed), Step: StepRefuse, Status: exit.Unsafe,
+			peers:   "only an etcd that has connected lists me: under another name, or while the list leads to another cluster",
+			outcome: "a human must decide, see [which cluster](join.md#which-cluster-is-this-nodes)",
+		},
+		{
+			Rule: RuleAmbiguousCluster, when: basis(Ambiguous), Step: StepWait, Status: exit.Unsafe,
+			peers: "several clusters have the same claim to this node", outcome: "wait: it is unknown which one is mine",
+		},
+		{
+			Rule: RuleUnansweredCaller, when: either(basis(UnansweredCaller), all(found, not(anyPeer(runsEtcd)))),
+			Step: StepWait, Status: exit.Unsafe,
+			peers:   "an etcd has connected here and cannot be asked, or no member of my cluster answers at its URL",
+			outcome: "wait: a new cluster is never started",
+		},
+		{
+			Rule: RuleUnrelatedClusterWait, when: all(basis(Unrelated), joins), Step: StepWait, Status: exit.Unsafe,
+			peers: "etcds answer, and none is of my cluster; `--if-running=join` or `replace`", outcome: "wait: my cluster may be down",
+		},
+		{
+			Rule: RuleUnrelatedCluster, when: basis(Unrelated), Step: StepRefuse, Status: exit.Unsafe,
+			peers: "etcds answer, and none is of my cluster", outcome: "this disk does not belong to them",
+		},
+	})
 }

@@ -4,7 +4,6 @@
 package decision
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -127,26 +126,29 @@ type Outcome struct {
 	Peers []barrier.PeerView
 }
 
-// Row is one row of the decision table. It has a description for the documentation, and the
-// condition in code.
+// Row is one row of the decision table.
 type Row struct {
 	Rule   Rule
+	when   cond
 	Step   Step
 	Status exit.Status // of a refusal, and of StepWait after the timeout
+	about  peerCond    // selects Outcome.Peers; nil selects none
 
+	// The row's cells in docs/design/decisions.md. They decide nothing.
 	disk, peers, outcome string
-	when                 cond
-	about                []peerCond
 }
 
 // Table is a list of rows, of which the first match decides. Tests drop and change rows.
 type Table []Row
 
-// rowOf builds a row from its description and its condition.
-func rowOf(rule Rule, disk, peers, out string,
-	when cond, step Step, status exit.Status, about ...peerCond,
-) Row {
-	return Row{Rule: rule, Step: step, Status: status, disk: disk, peers: peers, outcome: out, when: when, about: about}
+// sharing adds the condition of common to each row, and gives the row its about and its disk.
+func sharing(common Row, rows []Row) []Row {
+	for i := range rows {
+		rows[i].when = all(common.when, rows[i].when)
+		rows[i].about = common.about
+		rows[i].disk = common.disk
+	}
+	return rows
 }
 
 // Decide returns the outcome of the first matching row. The agent may still delay or refuse its step.
@@ -171,7 +173,7 @@ func (rows Table) Decide(in *Input) Outcome {
 		}
 		for j := range in.View.Peers {
 			p := &in.View.Peers[j]
-			if slices.ContainsFunc(r.about, func(about peerCond) bool { return about(p, in) }) {
+			if r.about != nil && r.about(p, in) {
 				out.Peers = append(out.Peers, *p)
 			}
 		}

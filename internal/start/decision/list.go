@@ -33,17 +33,25 @@ func addedRows() []Row {
 	}
 	customBootstrap := func(in *Input) bool { return in.Policy.CustomBootstrap }
 	return []Row{
-		rowOf(RuleStockBootstrap, "empty; no discovery source; a restore or `--enable-auth` is set",
-			"as in the next row, and stock etcd has bootstrapped that cluster with me in its list",
-			"that bootstrap would ignore the setting",
-			all(byHand, customBootstrap, settled, inStockBootstrap), StepRefuse, exit.Unsafe, runsEtcd),
-		rowOf(RuleAddedByHand, "empty; no discovery source",
-			"each etcd that lists me has me as never started: for a second, or once where all others have published; etcdinit has not added me",
-			"etcd joins by itself under that ID; nothing is added or promoted",
-			all(byHand, settled), StepKeep, 0, runsEtcd),
-		rowOf(RuleAddedByHandWait, "empty; no discovery source", "the same only just now, or by only some of them",
-			"wait: an etcd that lags behind or is starting has an old list",
-			all(byHand, anyPeer(unstarted)), StepWait, exit.Disagree, runsEtcd),
+		{
+			Rule: RuleStockBootstrap, when: all(byHand, customBootstrap, settled, inStockBootstrap),
+			Step: StepRefuse, Status: exit.Unsafe, about: runsEtcd,
+			disk:    "empty; no discovery source; a restore or `--enable-auth` is set",
+			peers:   "as in the next row, and stock etcd has bootstrapped that cluster with me in its list",
+			outcome: "that bootstrap would ignore the setting",
+		},
+		{
+			Rule: RuleAddedByHand, when: all(byHand, settled), Step: StepKeep, about: runsEtcd,
+			disk: "empty; no discovery source",
+			peers: "each etcd that lists me has me as never started: for a second, or once where all others have published; " +
+				"etcdinit has not added me",
+			outcome: "etcd joins by itself under that ID; nothing is added or promoted",
+		},
+		{
+			Rule: RuleAddedByHandWait, when: all(byHand, anyPeer(unstarted)), Step: StepWait, Status: exit.Disagree, about: runsEtcd,
+			disk: "empty; no discovery source", peers: "the same only just now, or by only some of them",
+			outcome: "wait: an etcd that lags behind or is starting has an old list",
+		},
 	}
 }
 

@@ -43,26 +43,46 @@ func restartRows() []Row {
 	found := func(v verdict.Verdict) cond { return func(in *Input) bool { return in.Restart.Verdict == v } }
 	rejoin := func(r Rejoin) cond { return func(in *Input) bool { return in.Restart.Rejoin == r } }
 	return []Row{
-		rowOf(RuleRestartAsk, "data, also of a removed member that may join again", "not asked yet; `--restart-check=all`",
-			"they are asked once, see [the restart check](restart.md)",
-			all(anyData, func(in *Input) bool { return in.Restart.MustAskPeers }), StepAskPeers, 0),
-		rowOf(RuleCopyCached, "data", "this member answers at its own URL, for less than the records' TTL", "they are asked again",
-			all(data, found(verdict.Duplicate), cacheMayExpire), StepAwaitDiscovery, 0),
-		rowOf(RuleCopyRuns, "data", "this member answers at its own URL", "a copy of the disk",
-			all(data, found(verdict.Duplicate)), StepRefuse, exit.Foreign),
-		rowOf(RuleRejoin, "data", "the removal of this member is proven, a quorum reports it, and it may join again",
-			"the data is moved aside; then the disk counts as empty",
-			all(anyData, found(verdict.Removed), rejoin(RejoinNow)), StepSetAside, 0),
-		rowOf(RuleRejoinWait, "data", "this member is reported as removed; a majority, discovery or `--replace-after` is awaited", "wait",
-			all(anyData, found(verdict.Removed), rejoin(RejoinLater)), StepWait, exit.Disagree),
-		rowOf(RuleRemovedWhileDown, "data", "this member was removed, and may not join again", "nothing is touched",
-			all(data, found(verdict.Removed)), StepRefuse, exit.Foreign),
-		rowOf(RuleRolledBackReplace, "a released seed that has never run", "this member is listed as started; `--if-running=replace`",
-			"the seed is moved aside; then the disk counts as empty",
-			all(data, found(verdict.RolledBack), rejoin(RejoinNow)), StepSetAside, 0),
-		rowOf(RuleRolledBack, "a released seed that has never run", "this member is listed as started", "the disk of that member is lost",
-			all(data, found(verdict.RolledBack)), StepRefuse, exit.Unsafe),
-		rowOf(RuleClusterReplaced, "data", "another cluster has taken this node's place", "the data stays, with a note of that cluster",
-			all(data, found(verdict.Replaced)), StepRefuse, exit.Foreign),
+		{
+			Rule: RuleRestartAsk, when: all(anyData, func(in *Input) bool { return in.Restart.MustAskPeers }), Step: StepAskPeers,
+			disk: "data, also of a removed member that may join again", peers: "not asked yet; `--restart-check=all`",
+			outcome: "they are asked once, see [the restart check](restart.md)",
+		},
+		{
+			Rule: RuleCopyCached, when: all(data, found(verdict.Duplicate), cacheMayExpire), Step: StepAwaitDiscovery,
+			disk: "data", peers: "this member answers at its own URL, for less than the records' TTL", outcome: "they are asked again",
+		},
+		{
+			Rule: RuleCopyRuns, when: all(data, found(verdict.Duplicate)), Step: StepRefuse, Status: exit.Foreign,
+			disk: "data", peers: "this member answers at its own URL", outcome: "a copy of the disk",
+		},
+		{
+			Rule: RuleRejoin, when: all(anyData, found(verdict.Removed), rejoin(RejoinNow)), Step: StepSetAside,
+			disk: "data", peers: "the removal of this member is proven, a quorum reports it, and it may join again",
+			outcome: "the data is moved aside; then the disk counts as empty",
+		},
+		{
+			Rule: RuleRejoinWait, when: all(anyData, found(verdict.Removed), rejoin(RejoinLater)), Step: StepWait, Status: exit.Disagree,
+			disk: "data", peers: "this member is reported as removed; a majority, discovery or `--replace-after` is awaited",
+			outcome: "wait",
+		},
+		{
+			Rule: RuleRemovedWhileDown, when: all(data, found(verdict.Removed)), Step: StepRefuse, Status: exit.Foreign,
+			disk: "data", peers: "this member was removed, and may not join again", outcome: "nothing is touched",
+		},
+		{
+			Rule: RuleRolledBackReplace, when: all(data, found(verdict.RolledBack), rejoin(RejoinNow)), Step: StepSetAside,
+			disk: "a released seed that has never run", peers: "this member is listed as started; `--if-running=replace`",
+			outcome: "the seed is moved aside; then the disk counts as empty",
+		},
+		{
+			Rule: RuleRolledBack, when: all(data, found(verdict.RolledBack)), Step: StepRefuse, Status: exit.Unsafe,
+			disk: "a released seed that has never run", peers: "this member is listed as started",
+			outcome: "the disk of that member is lost",
+		},
+		{
+			Rule: RuleClusterReplaced, when: all(data, found(verdict.Replaced)), Step: StepRefuse, Status: exit.Foreign,
+			disk: "data", peers: "another cluster has taken this node's place", outcome: "the data stays, with a note of that cluster",
+		},
 	}
 }

@@ -158,133 +158,216 @@ func runningRows() []Row {
 	ownEntry := func(e Entry) cond { return func(in *Input) bool { return in.Running.OwnEntry == e } }
 	mayAddSelf := either(ifRunning(Join, Replace), cluster(func(r *Running) bool { return r.LearnerAddedByHand }))
 	mayJoin := either(mayAddSelf, anyPeer(listsMeAsLearner))
-	row := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) Row {
-		return rowOf(rule, "empty", peers, out, all(emptyAndClusterRuns, when), step, status, runsEtcd)
-	}
-	return []Row{
-		row(RuleQuorumNeedsAddedVoter, "an etcd lists me as a voter that was added and has not started, and has no quorum without me",
-			"a human must decide",
-			all(quorumNeedsMe, either(not(mayJoin), cluster(func(r *Running) bool { return r.Retryable }))), StepRefuse, exit.Unsafe),
-		row(RuleClusterRuns,
-			"an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not "+
+	return sharing(Row{when: emptyAndClusterRuns, about: runsEtcd, disk: "empty"}, []Row{
+		{
+			Rule: RuleQuorumNeedsAddedVoter,
+			when: all(quorumNeedsMe, either(not(mayJoin), cluster(func(r *Running) bool { return r.Retryable }))),
+			Step: StepRefuse, Status: exit.Unsafe,
+			peers:   "an etcd lists me as a voter that was added and has not started, and has no quorum without me",
+			outcome: "a human must decide",
+		},
+		{
+			Rule: RuleClusterRuns, when: not(mayJoin), Step: StepRefuse, Status: exit.Unsafe,
+			peers: "an etcd outside the roster that I propose; `--if-running=refuse`, and no etcd lists me as a learner that has not " +
 				"started",
-			"this disk does not belong to that cluster",
-			not(mayJoin), StepRefuse, exit.Unsafe),
-		row(RuleDuplicateAgent, "an etcd, and at my own URL another run of this member", "nothing is added: wait",
-			func(in *Input) bool { return in.View.Self == barrier.Duplicate }, StepWait, exit.Disagree),
-		row(RulePollCluster, "an etcd, not asked on its client port yet", "it is asked for its members",
-			not(cluster(func(r *Running) bool { return r.Polled })), StepPoll, 0),
-		row(RuleSeveralClusters, "etcds of several clusters", "wait: it is unknown which one is mine",
-			cluster(func(r *Running) bool { return r.SeveralClusters }), StepWait, exit.Unsafe),
-		row(RuleAccessDenied, "the cluster requires a user or a certificate", "refused as a setting",
-			cluster(func(r *Running) bool { return r.AccessDenied }), StepRefuse, exit.Config),
-		row(RuleBehindSnapshot,
-			"no discovery source; the cluster has most of my list, does not list me, and its revision is below that of my location's snapshot",
-			"wait: [it has probably started empty](join.md#which-cluster-is-this-nodes)",
-			cluster(func(r *Running) bool { return r.BehindSnapshot }), StepWait, exit.Unsafe),
-		row(RuleRemoveDeadLearner,
-			"a discovered learner keeps this node out, and has not answered at its client and peer URLs for "+
+			outcome: "this disk does not belong to that cluster",
+		},
+		{
+			Rule: RuleDuplicateAgent, when: func(in *Input) bool { return in.View.Self == barrier.Duplicate },
+			Step: StepWait, Status: exit.Disagree,
+			peers: "an etcd, and at my own URL another run of this member", outcome: "nothing is added: wait",
+		},
+		{
+			Rule: RulePollCluster, when: not(cluster(func(r *Running) bool { return r.Polled })), Step: StepPoll,
+			peers: "an etcd, not asked on its client port yet", outcome: "it is asked for its members",
+		},
+		{
+			Rule: RuleSeveralClusters, when: cluster(func(r *Running) bool { return r.SeveralClusters }),
+			Step: StepWait, Status: exit.Unsafe,
+			peers: "etcds of several clusters", outcome: "wait: it is unknown which one is mine",
+		},
+		{
+			Rule: RuleAccessDenied, when: cluster(func(r *Running) bool { return r.AccessDenied }), Step: StepRefuse, Status: exit.Config,
+			peers: "the cluster requires a user or a certificate", outcome: "refused as a setting",
+		},
+		{
+			Rule: RuleBehindSnapshot, when: cluster(func(r *Running) bool { return r.BehindSnapshot }), Step: StepWait, Status: exit.Unsafe,
+			peers: "no discovery source; the cluster has most of my list, does not list me, " +
+				"and its revision is below that of my location's snapshot",
+			outcome: "wait: [it has probably started empty](join.md#which-cluster-is-this-nodes)",
+		},
+		{
+			Rule: RuleRemoveDeadLearner,
+			when: all(ifRunning(Join, Replace), cluster(func(r *Running) bool { return r.BlockedByDeadLearner })), Step: StepRemoveLearner,
+			peers: "a discovered learner keeps this node out, and has not answered at its client and peer URLs for " +
 				"`--replace-after` (at least 10 s)",
-			"it has no vote: it is removed, and this node tries again",
-			all(ifRunning(Join, Replace), cluster(func(r *Running) bool { return r.BlockedByDeadLearner })), StepRemoveLearner, 0),
-		row(RuleRetryable,
-			"the cluster does not answer, has no quorum, or accepts no new member now; no setting here is known to be wrong",
-			"wait",
-			cluster(func(r *Running) bool { return r.Retryable && !r.WrongVersion && !r.OverLocalQuota }), StepWait, exit.Disagree),
-		row(RuleUnstartedVoter, "my URL belongs to a voter that has not started", "a human must decide",
-			ownEntry(UnstartedVoter), StepRefuse, exit.Unsafe),
-		row(RuleVoterDiskLost, "my URL belongs to a voter that has started; no `--if-running=replace`", "the disk of that member is lost",
-			all(ownEntry(StartedVoter), not(ifRunning(Replace))), StepRefuse, exit.Unsafe),
-		row(RuleStaleDiscovery, "it lists members that discovery does not list, since a few seconds ago", "wait: discovery may be stale",
-			cluster(func(r *Running) bool { return r.UnknownMembers && r.UnknownMembersAreNew }), StepWait, exit.Unusable),
-		row(RuleUnknownMembers, "it lists members that discovery does not list", "nothing is added",
-			cluster(func(r *Running) bool { return r.UnknownMembers }), StepRefuse, exit.Unusable),
-		row(RuleWrongVersion, "the version of the etcd here does not fit the cluster's data", "refused as a setting",
-			cluster(func(r *Running) bool { return r.WrongVersion }), StepRefuse, exit.Config),
-		row(RuleTooFewVoters, "my URL belongs to a voter that has started, one of fewer than three", "nothing is removed",
-			all(ownEntry(StartedVoter), cluster(func(r *Running) bool { return r.TooFewVoters })), StepRefuse, exit.Unsafe),
-		row(RuleLearnerRuns, "my URL belongs to a learner that has started and answers", "it runs on another host",
-			all(ownEntry(StartedLearner), cluster(func(r *Running) bool { return r.OwnEntryAnswers })), StepRefuse, exit.Unsafe),
-		row(RuleLearnerDiskLost, "my URL belongs to a learner that has started; `--if-running=refuse`", "the disk of that learner is lost",
-			all(ownEntry(StartedLearner), not(ifRunning(Join, Replace))), StepRefuse, exit.Unsafe),
-		row(RuleNotAMember, "my URL is not in the member list; `--if-running=refuse`", "this disk does not belong to that cluster",
-			all(ownEntry(NoEntry), not(mayAddSelf)), StepRefuse, exit.Unsafe),
-		row(RuleOverLocalQuota, "its database is larger than `quota-backend-bytes` here", "refused as a setting",
-			cluster(func(r *Running) bool { return r.OverLocalQuota }), StepRefuse, exit.Config),
-		row(RuleTooManyDisksLost,
-			"my URL belongs to a voter that has started; more disks are lost, and the rest is no quorum or fewer than three",
-			"nothing is removed: wait",
-			all(ownEntry(StartedVoter), cluster((*Running).tooManyLost)), StepWait, exit.Disagree),
-		row(RuleOthersUnhealthy,
-			"my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags "+
+			outcome: "it has no vote: it is removed, and this node tries again",
+		},
+		{
+			Rule: RuleRetryable, when: cluster(func(r *Running) bool { return r.Retryable && !r.WrongVersion && !r.OverLocalQuota }),
+			Step: StepWait, Status: exit.Disagree,
+			peers:   "the cluster does not answer, has no quorum, or accepts no new member now; no setting here is known to be wrong",
+			outcome: "wait",
+		},
+		{
+			Rule: RuleUnstartedVoter, when: ownEntry(UnstartedVoter), Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL belongs to a voter that has not started", outcome: "a human must decide",
+		},
+		{
+			Rule: RuleVoterDiskLost, when: all(ownEntry(StartedVoter), not(ifRunning(Replace))), Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL belongs to a voter that has started; no `--if-running=replace`", outcome: "the disk of that member is lost",
+		},
+		{
+			Rule: RuleStaleDiscovery, when: cluster(func(r *Running) bool { return r.UnknownMembers && r.UnknownMembersAreNew }),
+			Step: StepWait, Status: exit.Unusable,
+			peers: "it lists members that discovery does not list, since a few seconds ago", outcome: "wait: discovery may be stale",
+		},
+		{
+			Rule: RuleUnknownMembers, when: cluster(func(r *Running) bool { return r.UnknownMembers }),
+			Step: StepRefuse, Status: exit.Unusable,
+			peers: "it lists members that discovery does not list", outcome: "nothing is added",
+		},
+		{
+			Rule: RuleWrongVersion, when: cluster(func(r *Running) bool { return r.WrongVersion }), Step: StepRefuse, Status: exit.Config,
+			peers: "the version of the etcd here does not fit the cluster's data", outcome: "refused as a setting",
+		},
+		{
+			Rule: RuleTooFewVoters, when: all(ownEntry(StartedVoter), cluster(func(r *Running) bool { return r.TooFewVoters })),
+			Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL belongs to a voter that has started, one of fewer than three", outcome: "nothing is removed",
+		},
+		{
+			Rule: RuleLearnerRuns, when: all(ownEntry(StartedLearner), cluster(func(r *Running) bool { return r.OwnEntryAnswers })),
+			Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL belongs to a learner that has started and answers", outcome: "it runs on another host",
+		},
+		{
+			Rule: RuleLearnerDiskLost, when: all(ownEntry(StartedLearner), not(ifRunning(Join, Replace))),
+			Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL belongs to a learner that has started; `--if-running=refuse`", outcome: "the disk of that learner is lost",
+		},
+		{
+			Rule: RuleNotAMember, when: all(ownEntry(NoEntry), not(mayAddSelf)), Step: StepRefuse, Status: exit.Unsafe,
+			peers: "my URL is not in the member list; `--if-running=refuse`", outcome: "this disk does not belong to that cluster",
+		},
+		{
+			Rule: RuleOverLocalQuota, when: cluster(func(r *Running) bool { return r.OverLocalQuota }),
+			Step: StepRefuse, Status: exit.Config,
+			peers: "its database is larger than `quota-backend-bytes` here", outcome: "refused as a setting",
+		},
+		{
+			Rule: RuleTooManyDisksLost, when: all(ownEntry(StartedVoter), cluster((*Running).tooManyLost)),
+			Step: StepWait, Status: exit.Disagree,
+			peers:   "my URL belongs to a voter that has started; more disks are lost, and the rest is no quorum or fewer than three",
+			outcome: "nothing is removed: wait",
+		},
+		{
+			Rule: RuleOthersUnhealthy, when: all(ownEntry(StartedVoter), not(cluster(func(r *Running) bool { return r.OthersHealthy }))),
+			Step: StepWait, Status: exit.Disagree,
+			peers: "my URL belongs to a voter that has started; it still answers, or another voter is neither healthy nor lost, lags " +
 				"behind or does not connect to this node for it, or there is an alarm or a learner",
-			"nothing is removed: wait",
-			all(ownEntry(StartedVoter), not(cluster(func(r *Running) bool { return r.OthersHealthy }))), StepWait, exit.Disagree),
-		row(RuleGracePeriod,
-			"my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`",
-			"nothing is removed: wait",
-			all(ownEntry(StartedVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))), StepWait, exit.Disagree),
-		row(RuleReplaceLostVoter,
-			"my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` "+
+			outcome: "nothing is removed: wait",
+		},
+		{
+			Rule: RuleGracePeriod, when: all(ownEntry(StartedVoter), not(cluster(func(r *Running) bool { return r.GraceElapsed }))),
+			Step: StepWait, Status: exit.Disagree,
+			peers:   "my URL belongs to a voter that has started, all others are healthy or lost; for less than `--replace-after`",
+			outcome: "nothing is removed: wait",
+		},
+		{
+			Rule: RuleReplaceLostVoter, when: ownEntry(StartedVoter), Step: StepAddLearner,
+			peers: "my URL belongs to a voter that has started, all others are healthy or lost; at two checks that were `--replace-after` " +
 				"apart",
-			"the old member is removed, a learner added and seeded",
-			ownEntry(StartedVoter), StepAddLearner, 0),
-		row(RuleReplaceLostLearner,
-			"my URL belongs to a learner that has started and does not answer",
-			"it has no vote: it is removed, added again and seeded",
-			ownEntry(StartedLearner), StepAddLearner, 0),
-		row(RuleLearnerAddedByHand,
-			"my URL belongs to a learner that has not started, and its ID is not on this disk",
-			"it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and "+
+			outcome: "the old member is removed, a learner added and seeded",
+		},
+		{
+			Rule: RuleReplaceLostLearner, when: ownEntry(StartedLearner), Step: StepAddLearner,
+			peers:   "my URL belongs to a learner that has started and does not answer",
+			outcome: "it has no vote: it is removed, added again and seeded",
+		},
+		{
+			Rule: RuleLearnerAddedByHand, when: ownEntry(UnstartedLearner), Step: StepAddLearner,
+			peers: "my URL belongs to a learner that has not started, and its ID is not on this disk",
+			outcome: "it is removed, even while a voter is down (it has no vote, and a lost disk may wait for its removal), added again and " +
 				"seeded",
-			ownEntry(UnstartedLearner), StepAddLearner, 0),
-		row(RuleOtherLostVoterFirst, "this run has removed my voter less than 10 s ago, and another voter whose disk is lost is still listed",
-			"wait: a learner would block the removal of that voter",
-			cluster(func(r *Running) bool { return r.OwnVoterJustRemoved && r.OthersLost > 0 }), StepWait, exit.Disagree),
-		row(RuleAddLearner, "my URL is not in the member list", "added as a learner and seeded",
-			always, StepAddLearner, 0),
-	}
+		},
+		{
+			Rule: RuleOtherLostVoterFirst, when: cluster(func(r *Running) bool { return r.OwnVoterJustRemoved && r.OthersLost > 0 }),
+			Step: StepWait, Status: exit.Disagree,
+			peers:   "this run has removed my voter less than 10 s ago, and another voter whose disk is lost is still listed",
+			outcome: "wait: a learner would block the removal of that voter",
+		},
+		{
+			Rule: RuleAddLearner, when: always, Step: StepAddLearner,
+			peers: "my URL is not in the member list", outcome: "added as a learner and seeded",
+		},
+	})
 }
 
 func cluster(f func(*Running) bool) cond { return func(in *Input) bool { return f(&in.Running) } }
 
 // joiningRows decide about the seed of an added member on which no etcd has run.
 func joiningRows() []Row {
-	row := func(rule Rule, peers, out string, when cond, step Step, status exit.Status) Row {
-		return rowOf(rule, "seeded to join, pending", peers, out, all(diskIs(DiskJoining), when), step, status)
-	}
-	return []Row{
-		row(RuleJoinOpenBarrier, "get no answer here yet", "this node starts to answer at this member's URL",
-			not(peersAsked), StepOpenBarrier, 0),
-		row(RuleJoinPoll, "not asked on their client port yet", "the cluster is asked for its members",
-			not(cluster(func(r *Running) bool { return r.Polled })), StepPoll, 0),
-		row(RuleJoinAccessDenied, "the cluster requires a user or a certificate", "refused as a setting",
-			cluster(func(r *Running) bool { return r.AccessDenied }), StepRefuse, exit.Config),
-		row(RuleJoinRetryable, "the cluster does not answer, or has no quorum", "wait; the seed stays",
-			cluster(func(r *Running) bool { return r.Retryable || r.SeveralClusters }), StepWait, exit.Disagree),
-		row(RuleJoinLearnerRemoved, "the cluster does not list its ID, or no longer", "the seed is moved aside; then the disk counts as empty",
-			not(cluster(func(r *Running) bool { return r.OwnEntryMatchesDisk })), StepSetAside, 0),
-		row(RuleJoinRanHere,
-			"the cluster lists its ID as a learner that has started and does not answer, and this seed was released",
-			"etcd starts with it as it is: it was ended before it had written anything",
-			cluster(func(r *Running) bool { return r.SeedReleased && r.OwnEntry == StartedLearner && !r.OwnEntryAnswers }), StepKeep, 0),
-		row(RuleJoinRanOnCopy, "the cluster lists its ID as started, or as a voter", "a copy of this disk has run; this one must not",
-			cluster(func(r *Running) bool { return r.OwnEntry != UnstartedLearner }), StepRefuse, exit.Unsafe),
-		row(RuleMembersOnLocalhost, "members that connect here have localhost as their own peer URL",
-			"the learner is removed, the seed moved aside",
-			cluster(func(r *Running) bool { return r.MembersOnLocalhost }), StepGiveUp, exit.Unusable),
-		row(RuleCopyDatabase,
-			"a quorum of them connects here for this ID, and one of them can give its database",
-			"the seed is replaced by one with that database",
-			cluster(func(r *Running) bool { return r.QuorumConnected && r.CanCopyDatabase }), StepCopy, 0),
-		row(RuleQuorumConnected, "a quorum of them connects here for this ID", "released",
-			cluster(func(r *Running) bool { return r.QuorumConnected }), StepRelease, 0),
-		row(RuleConnectTimedOut, "fewer than a quorum of them have connected here, in 40 s",
-			"the learner is removed, the seed moved aside",
-			cluster(func(r *Running) bool { return r.ConnectTimedOut }), StepGiveUp, exit.Unusable),
-		row(RuleJoinWait, "fewer than a quorum of them have connected here yet", "wait",
-			always, StepWait, exit.Disagree),
-	}
+	return sharing(Row{when: diskIs(DiskJoining), disk: "seeded to join, pending"}, []Row{
+		{
+			Rule: RuleJoinOpenBarrier, when: not(peersAsked), Step: StepOpenBarrier,
+			peers: "get no answer here yet", outcome: "this node starts to answer at this member's URL",
+		},
+		{
+			Rule: RuleJoinPoll, when: not(cluster(func(r *Running) bool { return r.Polled })), Step: StepPoll,
+			peers: "not asked on their client port yet", outcome: "the cluster is asked for its members",
+		},
+		{
+			Rule: RuleJoinAccessDenied, when: cluster(func(r *Running) bool { return r.AccessDenied }),
+			Step: StepRefuse, Status: exit.Config,
+			peers: "the cluster requires a user or a certificate", outcome: "refused as a setting",
+		},
+		{
+			Rule: RuleJoinRetryable, when: cluster(func(r *Running) bool { return r.Retryable || r.SeveralClusters }),
+			Step: StepWait, Status: exit.Disagree,
+			peers: "the cluster does not answer, or has no quorum", outcome: "wait; the seed stays",
+		},
+		{
+			Rule: RuleJoinLearnerRemoved, when: not(cluster(func(r *Running) bool { return r.OwnEntryMatchesDisk })), Step: StepSetAside,
+			peers: "the cluster does not list its ID, or no longer", outcome: "the seed is moved aside; then the disk counts as empty",
+		},
+		{
+			Rule:    RuleJoinRanHere,
+			when:    cluster(func(r *Running) bool { return r.SeedReleased && r.OwnEntry == StartedLearner && !r.OwnEntryAnswers }),
+			Step:    StepKeep,
+			peers:   "the cluster lists its ID as a learner that has started and does not answer, and this seed was released",
+			outcome: "etcd starts with it as it is: it was ended before it had written anything",
+		},
+		{
+			Rule: RuleJoinRanOnCopy, when: cluster(func(r *Running) bool { return r.OwnEntry != UnstartedLearner }),
+			Step: StepRefuse, Status: exit.Unsafe,
+			peers: "the cluster lists its ID as started, or as a voter", outcome: "a copy of this disk has run; this one must not",
+		},
+		{
+			Rule: RuleMembersOnLocalhost, when: cluster(func(r *Running) bool { return r.MembersOnLocalhost }),
+			Step: StepGiveUp, Status: exit.Unusable,
+			peers:   "members that connect here have localhost as their own peer URL",
+			outcome: "the learner is removed, the seed moved aside",
+		},
+		{
+			Rule: RuleCopyDatabase, when: cluster(func(r *Running) bool { return r.QuorumConnected && r.CanCopyDatabase }), Step: StepCopy,
+			peers:   "a quorum of them connects here for this ID, and one of them can give its database",
+			outcome: "the seed is replaced by one with that database",
+		},
+		{
+			Rule: RuleQuorumConnected, when: cluster(func(r *Running) bool { return r.QuorumConnected }), Step: StepRelease,
+			peers: "a quorum of them connects here for this ID", outcome: "released",
+		},
+		{
+			Rule: RuleConnectTimedOut, when: cluster(func(r *Running) bool { return r.ConnectTimedOut }),
+			Step: StepGiveUp, Status: exit.Unusable,
+			peers: "fewer than a quorum of them have connected here, in 40 s", outcome: "the learner is removed, the seed moved aside",
+		},
+		{
+			Rule: RuleJoinWait, when: always, Step: StepWait, Status: exit.Disagree,
+			peers: "fewer than a quorum of them have connected here yet", outcome: "wait",
+		},
+	})
 }
 
 // listsMeAsLearner reports whether the peer is an etcd that lists a learner with this node's URLs
