@@ -67,6 +67,7 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 // file to db without syncing the directory, and then writes the new applied index into the old file.
 // If a power cut undoes the rename, etcd takes the old keys for the new ones. A leftover file is
 // harmless: either the database has reached its revision too, or raft has never accepted it.
+// So an undone installation goes unnoticed if no key has changed between the two databases.
 func checkInstalled(dirs layout, st *State, l *listing, db *membersdb.Contents) error {
 	for _, name := range slices.Backward(l.received) {
 		path := filepath.Join(dirs.data, snapDir, name)

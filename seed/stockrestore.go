@@ -12,7 +12,8 @@ import (
 
 // dropRestoredMembers corrects the members of a database that etcdctl 3.4 has restored. That tool leaves
 // the snapshot's members and removed IDs in the database. etcd 3.4 and 3.5 ignore them, and take the
-// members from the log. From 3.6 on, etcd relies on the database.
+// members from the log. From 3.6 on, etcd relies on the database. Until then, and while the log's first
+// segment exists, a database of another member therefore goes unnoticed.
 func dropRestoredMembers(dirs layout, l *listing, log *raftlog.Log, db *membersdb.Contents) {
 	if log.RestoredBy34 && db.StorageVersion == "" {
 		// etcd may not need the segment that cannot be read, so an error is no damage.

@@ -125,6 +125,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 }
 
 // v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
+// It finds such keys only on members that serve the v2 API.
 func (t *Tracker) v2Keys(ctx context.Context) Cause {
 	for m := range t.answering(ctx) {
 		for _, endpoint := range etcdclient.EndpointsOf(m) {

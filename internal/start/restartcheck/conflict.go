@@ -24,6 +24,7 @@ const peersStartTime = 10 * time.Second
 const waitForDNS = "DNS to name this member"
 
 // Conflict is a conflict between discovery and the data. A DNS update may still resolve it.
+// It is not remembered: if DNS is unreachable at the next start, only data of another pod is refused.
 type Conflict struct {
 	// MaxDuration is how long the conflict may take to end by itself. With 0, it is final.
 	MaxDuration time.Duration

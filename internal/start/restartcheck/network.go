@@ -21,6 +21,7 @@ type NetworkCheck struct {
 
 // OnlyRecordsMoved is OnlyHostsRenamed for an answer that has this machine under another of its addresses. The
 // stored URL must lead to a second local address at which etcd listens, and no other member may be here.
+// A cloned host that keeps the original's peer address beside its discovered one passes too.
 func (c NetworkCheck) OnlyRecordsMoved(ctx context.Context, l Lookup) (_ Finding, moved bool) {
 	oneAmongSeveral := len(c.State.Members) == 1 && len(l.Found.Peers) > 1
 	if c.Disk != decision.DiskMemberData || c.State.PackageDefault || c.wrongScheme() || oneAmongSeveral {

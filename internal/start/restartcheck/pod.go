@@ -31,7 +31,15 @@ func (n Node) OwningPod() podname.Pod {
 	return n.Pod
 }
 
-// OfOtherPod reports whether all stored URLs of the member name another pod than this one.
+// OfOtherPod reports whether all stored URLs of the member name another pod than this one. It is false
+// for some clones, which then start while their original is down:
+//
+//   - The pod uses the host's network or has no subdomain, so the kubelet gives it no full name.
+//   - A stored host is not POD.SERVICE.NAMESPACE.svc, with or without this cluster's domain.
+//     etcd-0.etcd.prod looks the same as the host name etcd-0.etcd.internal.
+//   - The clone has the original's name and namespace, under any Service.
+//   - The stored host is in hostAliases.
+//   - The data is that of a cluster of one, or a pending seed.
 func (n Node) OfOtherPod() bool {
 	mayBeOwn := func(host string) bool { return !n.Pod.IsOtherPod(host) }
 	return n.Mode != decision.CheckOff && n.hasStoredPeers() && len(n.storedURLs()) > 0 && !anyHost(n.storedURLs(), mayBeOwn)
@@ -206,7 +214,8 @@ func (c OtherPodCheck) keepsOldNames(ctx context.Context, l Lookup) bool {
 	return c.machinesAtStoredURLs(ctx, found, c.Finder.HostAddrs) > len(c.State.Members)/2 && c.matchCounts(ctx, found.Peers)
 }
 
-// resolvesToPod reports whether a stored host of the member has an address of this pod.
+// resolvesToPod reports whether a stored host of the member has an address of this pod. A clone passes
+// too, if a cache leads that host to an address that the clone has inherited.
 func (c OtherPodCheck) resolvesToPod(ctx context.Context) bool {
 	hosts := resolveMembers(ctx, []seed.Member{*c.State.Self}, c.Finder.HostAddrs)
 	return anyHost(c.storedURLs(), func(host string) bool { return slices.ContainsFunc(hosts[host], c.isPodAddr) })

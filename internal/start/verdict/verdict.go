@@ -15,6 +15,15 @@
 //	7  the data records the removal of its own member                    Removed
 //	8  another cluster answers                                           Contested
 //	9  anything else                                                     Start
+//
+// These cases cannot be told apart from others:
+//
+//   - After a recovery, an old disk starts if the new cluster has only one member, has none of the stored
+//     URLs, or is not in the old machine's discovery source.
+//   - A healthy member is Replaced if its discovery source leads mostly to another cluster, and that
+//     cluster also runs at a stored member's URL.
+//   - A member that was down while its cluster shrank to one cannot tell its removal from
+//     --force-new-cluster.
 package verdict
 
 import (
