@@ -21,6 +21,15 @@
 //	plan, err := seed.New(seed.Spec{DataDir: dir, Token: "t1", Self: "etcd-0", Members: []seed.Member{member}})
 //	err = plan.Apply(context.Background(), zap.NewNop())
 //
+// # Where to start
+//
+// Most of the exported names serve etcdinit's own commands. Other programs need about a dozen:
+//
+//   - To read a directory: [Inspect], [Identify], [Check] and [Verify].
+//   - To write a seed: [New] or [NewJoiner], and then [Plan.Apply].
+//   - To start from a snapshot: [Stage] and [Plan.Restoring].
+//   - To bootstrap several members: [Prepare], [Plan.Born], [Release] and [Withdraw].
+//
 // # A lost disk
 //
 // Never run New and Apply on every boot of a cluster with several members. An empty disk may be
