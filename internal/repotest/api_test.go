@@ -1,6 +1,9 @@
 package repotest
 
 import (
+	"errors"
+	"go/build"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,6 +54,38 @@ func TestAPI(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A public package that is not on the list could change unnoticed.
+func TestAPIHasEveryPublicPackage(t *testing.T) {
+	err := filepath.WalkDir(".", func(dir string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() {
+			return err
+		}
+		if dir != "." && isPrivate(dir) {
+			return filepath.SkipDir
+		}
+		pkg, err := build.ImportDir(dir, 0)
+		if _, empty := errors.AsType[*build.NoGoError](err); empty {
+			return nil
+		}
+		declares := slices.ContainsFunc(pkg.GoFiles, func(file string) bool { return file != "doc.go" })
+		if declares && !pkg.IsCommand() && !slices.Contains(public, filepath.ToSlash(dir)) {
+			t.Errorf("other modules can import package %s: add it to the list public, or move it into internal", dir)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// isPrivate reports whether no package in or below a folder is part of this module's API.
+func isPrivate(dir string) bool {
+	name := filepath.Base(dir)
+	_, err := os.Stat(filepath.Join(dir, "go.mod"))
+	otherModule := err == nil
+	return otherModule || name == "internal" || name == "testdata" || strings.HasPrefix(name, ".")
 }
 
 // A package that was dropped from the list would take its promises with it.
