@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
@@ -37,10 +37,11 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 		return readable(err)
 	}
 	path := filepath.Join(dirs.data, dbFile)
+	next := etcdversion.Parse(etcdVersion)
 	switch start := startingSnapshot(tail, l, db); {
 	case tail.Commit > tail.Last:
 		return lost("the log in %s has the commit index %d, but ends at %d", dirs.wal, tail.Commit, tail.Last)
-	case st.LogAlone && minorOf(etcdVersion) >= 7 && slices.ContainsFunc(tail.Snapshots, func(s raftlog.Snapshot) bool { return s.Index > 0 }):
+	case st.LogAlone && next.IgnoresSnapFiles() && slices.ContainsFunc(tail.Snapshots, func(s raftlog.Snapshot) bool { return s.Index > 0 }):
 		// No .snap file shows this snapshot, but from 3.7 on the record in the log is enough for etcd.
 		return lost("%s is missing or empty, and etcd %s needs it because the log in %s has a snapshot", path, etcdVersion, dirs.wal)
 	case start.Index > db.ConsistentIndex && slices.Contains(l.received, start.Database()):
@@ -57,7 +58,7 @@ func checkLog(dirs layout, st *State, l *listing, db *membersdb.Contents, etcdVe
 	switch {
 	case tail.Full:
 		return lost("%s: the segment after %s is missing", gap, l.segments[len(l.segments)-1])
-	case max(minorOf(versionOf(db)), minorOf(etcdVersion)) < 6: // from 3.6 on, a follower applies entries while it writes them
+	case !releaseOf(db).AppliesWhileWriting() && !next.AppliesWhileWriting():
 		return lost("%s: the log is an older copy, or its end is lost", gap)
 	}
 	return nil
@@ -103,12 +104,7 @@ func startingSnapshot(tail *raftlog.Tail, l *listing, db *membersdb.Contents) ra
 
 // needsSnapFile reports whether the data may belong to etcd 3.6 or older, which ignores a snapshot
 // record without its .snap file. etcd 3.7 does not read these files, and 3.8 does not write them.
-func needsSnapFile(db *membersdb.Contents) bool { return minorOf(versionOf(db)) < 7 }
+func needsSnapFile(db *membersdb.Contents) bool { return !releaseOf(db).IgnoresSnapFiles() }
 
-// minorOf is N for a version 3.N or v3.N, and 0 for any other text.
-func minorOf(version string) (minor int) {
-	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "3.%d", &minor); err != nil {
-		return 0
-	}
-	return minor
-}
+// releaseOf is the parsed version of a database.
+func releaseOf(db *membersdb.Contents) etcdversion.Version { return etcdversion.Parse(versionOf(db)) }

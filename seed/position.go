@@ -66,7 +66,7 @@ func PastOf(st *State) (*Past, error) {
 	}
 	end := &Past{ClusterID: log.Cluster, MemberID: log.Member, Term: log.LastTerm, Index: log.Last}
 	// The log may also end in entries that a new leader had just overwritten.
-	if db.ConsistentIndex > end.Index || (db.Term > end.Term && minorOf(versionOf(db)) >= 6) {
+	if db.ConsistentIndex > end.Index || (db.Term > end.Term && releaseOf(db).AppliesWhileWriting()) {
 		end.Term = max(db.Term, end.Term) // etcd 3.4 stores no term
 		end.Index = db.ConsistentIndex
 		return end, nil

@@ -24,7 +24,7 @@ func dropRestoredMembers(dirs layout, l *listing, log *raftlog.Log, db *membersd
 		}
 	}
 	// etcd 3.4 never clears the removed IDs, although a restore can give such an ID to a new member.
-	if minorOf(versionOf(db)) == 4 {
+	if releaseOf(db).KeepsRemovedIDs() {
 		db.Removed = slices.DeleteFunc(db.Removed, func(id types.ID) bool {
 			return slices.ContainsFunc(db.Members, func(m *membership.Member) bool { return m.ID == id })
 		})

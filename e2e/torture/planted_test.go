@@ -105,7 +105,7 @@ func plants() []plant {
 		},
 		{
 			name:   "a database that is ahead of its log is refused with every minor",
-			bodies: []body{{"seed/checklog.go", "minorOf", "{ _ = strings.TrimPrefix; return 0 }"}}, // The import stays used.
+			bodies: []body{{"internal/base/etcdversion/differences.go", "AppliesWhileWriting", "{ return false }"}},
 			kind:   "cuts", versions: []string{"3.6", "3.7"}, want: []string{"wrong refusal"},
 		},
 		{

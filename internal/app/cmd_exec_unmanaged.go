@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
@@ -57,8 +58,7 @@ func mayHaveProxy(ctx context.Context, o *startOptions, program launch.Program) 
 	if o.etcdVersion == "" {
 		o.etcdVersion = program.Version(ctx)
 	}
-	minor, _ := etcdconf.Minor(o.etcdVersion) // An unknown one is 0.
-	return minor <= 5
+	return etcdversion.Parse(o.etcdVersion).MayHaveV2API()
 }
 
 // execProxy replaces this process by a v2 proxy. An etcd of unknown version may ignore the setting and

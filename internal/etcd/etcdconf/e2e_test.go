@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
@@ -308,7 +309,7 @@ func TestTypesAsEachMinorReadsThem(t *testing.T) {
 		unsigned: {"-5", "word"},
 		short:    {"4294967296", "'5m'"}, duration: {"'5m'", "5m"}, list: {"word", "[1]", "5"}, section: {"word", "[word]"},
 	}
-	for minor := oldestMinor; minor <= linkedMinor; minor++ {
+	for minor := etcdversion.OldestMinor; minor <= linkedMinor; minor++ {
 		t.Run(fmt.Sprintf("3.%d", minor), func(t *testing.T) {
 			t.Parallel()
 			bin := binary(t, fmt.Sprintf("3.%d", minor))
@@ -333,7 +334,7 @@ func TestTypesAsEachMinorReadsThem(t *testing.T) {
 // at its members, and other values do not.
 func TestValuesAsEachMinorTakesThem(t *testing.T) {
 	right, wrong := values()
-	for minor := oldestMinor; minor <= linkedMinor; minor++ {
+	for minor := etcdversion.OldestMinor; minor <= linkedMinor; minor++ {
 		t.Run(fmt.Sprintf("3.%d", minor), func(t *testing.T) {
 			t.Parallel()
 			bin := binary(t, fmt.Sprintf("3.%d", minor))

@@ -75,14 +75,14 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 	switch {
 	case flag == "experimental-snapshot-catchup-entries": // etcd spells the key differently.
 		return []key{allKeys()["!experimental-snapshot-catch-up-entries"]}, nil
-	case flag == skipSAN && r.before(6, 0):
+	case flag == skipSAN && r.LacksSkipSANKey():
 		field.kind = boolean
 		return []key{k, field}, nil // The first key is for the commands that read the file.
-	case isAllowedName(flag) && r.before(5, 15):
+	case isAllowedName(flag) && r.IgnoresAllowedNameKeys():
 		if s.value == "" { // These releases then allow every name.
 			return nil, nil
 		}
-		if !r.before(5, 14) { // etcd 3.5.14 overwrites the undocumented fields.
+		if !r.LacksAllowedNameKeys() { // etcd 3.5.14 overwrites the undocumented fields.
 			return nil, withHint(invalidf("--config-out would lose %s", s.place), flagsOnly,
 				fmt.Sprintf("the key %s works only from etcd 3.5.15 on", k.yamlPath()))
 		}
@@ -91,11 +91,11 @@ func (c *Config) keysFor(flag string) ([]key, error) {
 		return []key{k}, nil
 	case s.value == "", r.lacks(k):
 		return nil, nil
-	case field.path != "" && r.before(newestTestedMinor+1, 0):
+	case field.path != "" && r.Tested():
 		return []key{field}, nil
 	}
 	refusal := invalidf("%s: etcd's configuration file has no key for it", s.place)
-	if field.path != "" && r.minor == 0 {
+	if field.path != "" && r.Minor() == 0 {
 		refusal = invalidf("%s: --config-out can pass this setting only to a known release of etcd", s.place)
 		refusal.Hints = []string{"set --etcd-version"}
 	}

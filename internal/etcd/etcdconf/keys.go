@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/flagname"
 )
 
@@ -59,15 +60,7 @@ func (k key) isPath() bool {
 	return strings.HasSuffix(k.flag, "-dir") || strings.HasSuffix(k.flag, "-file")
 }
 
-// The minors of etcd in the table.
-const (
-	oldestMinor = 4
-	NewestMinor = 8
-	// newestTestedMinor is the newest one with which the file of --config-out is compared.
-	newestTestedMinor = 7
-)
-
-// keyTable has every setting of etcd 3.4 to 3.8, one per line: the flag, or "!" and the path in
+// keyTable has every setting of each known minor, one per line: the flag, or "!" and the path in
 // the file if there is no flag; the kind, or the allowed texts; the minors that have the flag, and
 // those whose file has the key ("-" for none); the path in the file if it is not the flag. The
 // tests compare it with etcd's own parser and the released servers.
@@ -132,9 +125,7 @@ func parseKeys() map[string]key {
 // minorRange reads "3.4-3.7". It returns zeros for "-".
 func minorRange(word string) (first, last int) {
 	from, to, _ := strings.Cut(word, "-")
-	first, _ = Minor(from)
-	last, _ = Minor(to)
-	return first, last
+	return etcdversion.Parse(from).Minor(), etcdversion.Parse(to).Minor()
 }
 
 // ownKeys are the settings that matter before etcd's first start, in the order of the help.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 )
 
@@ -42,7 +43,7 @@ func VersionHints(version string, typed bool, hints ...string) []string {
 // It adds an objection for a flag that this etcd lacks, and for a setting that the handoff cannot
 // replace. The error is for a launch in which etcd would get other settings than the given ones.
 func (c *Config) CheckVersion(version string, l Launch) (warnings []string, err error) {
-	c.release = parseRelease(version)
+	c.release = release{etcdversion.Parse(version)}
 	if len(l.Command) == 0 && c.emptyBoolean != nil { // Either guess can do harm. With exec, etcd itself exits.
 		return nil, c.emptyBoolean
 	}
@@ -112,10 +113,10 @@ func (v *versionCheck) checkFlags() {
 			v.checkUnknownFlag(name)
 		case !v.canJudge(name), v.has(k):
 		case v.mayHaveBackport(k):
-			v.warnf("--%s is a flag of etcd 3.%d. It works with etcd %s only if it was backported", name, k.flagSince, v.version)
+			v.warnf("--%s is a flag of etcd 3.%d. It works with etcd %s only if it was backported", name, k.flagSince, v.Version)
 		default:
-			lacked := invalidf("etcd %s has no flag --%s", v.version, name)
-			lacked.Hints = VersionHints(v.version, v.launch.VersionTyped)
+			lacked := invalidf("etcd %s has no flag --%s", v.Version, name)
+			lacked.Hints = VersionHints(v.Version.String(), v.launch.VersionTyped)
 			severity := Fatal
 			if becomesKey {
 				severity = Misleading
@@ -141,12 +142,12 @@ func (v *versionCheck) checkValues() {
 		case err != nil:
 			v.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		case v.refuses(flag, s.value):
-			refused := invalidf("%s: etcd %s does not start with the value %q", s.place, v.version, s.value)
-			refused.Hints = VersionHints(v.version, v.launch.VersionTyped)
+			refused := invalidf("%s: etcd %s does not start with the value %q", s.place, v.Version, s.value)
+			refused.Hints = VersionHints(v.Version.String(), v.launch.VersionTyped)
 			v.Objections.Add(Fatal, refused)
 		}
 		// Only 3.6 has both spellings. Every other release exits on the flag that it lacks.
-		if other, twice := v.newSpelling(flag); twice && (v.minor == 6 || (s.origin == originFlag && other.origin == originFlag)) {
+		if other, twice := v.newSpelling(flag); twice && (v.HasBothSpellings() || (s.origin == originFlag && other.origin == originFlag)) {
 			v.Objections.Add(Fatal, withHint(invalidf("%s and %s set the same thing", s.place, other.place), "remove one of the two"))
 		}
 	}
@@ -156,11 +157,11 @@ func (v *versionCheck) checkValues() {
 func (r release) refuses(flag, value string) bool {
 	switch flag {
 	case "logger":
-		return value == "capnslog" && r.minor > 4
+		return value == "capnslog" && r.RefusesCapnslog()
 	case compactionMode:
-		return value == "" && r.minor > 5
+		return value == "" && r.HasDefaultCompactionMode()
 	case "v2-deprecation":
-		return value == "not-yet" && r.minor > 5
+		return value == "not-yet" && !r.MayHaveV2API()
 	}
 	return false
 }
@@ -191,21 +192,21 @@ func (v *versionCheck) checkUnknownFlag(name string) {
 	unknown := invalidf("--%s is not a known flag of etcd", name)
 	switch {
 	case right != "" && v.canJudge(name):
-		v.Objections.Add(Fatal, withHint(invalidf("etcd %s has no flag --%s", v.version, name), "did you mean --"+right+"?"))
+		v.Objections.Add(Fatal, withHint(invalidf("etcd %s has no flag --%s", v.Version, name), "did you mean --"+right+"?"))
 	case severityIfLost(right) == Misleading:
 		v.Objections.AddLost(right, withHint(unknown, "did you mean --"+right+"?"))
 	case v.DefaultDataDir:
 		v.Objections.AddLost("data-dir", withHint(unknown, "correct the flag, or set data-dir",
 			"without a data-dir, the data directory is "+v.DataDir))
 	case v.canJudge(name):
-		v.warnf("--%s is not a known flag of etcd %s. etcd exits if it lacks the flag", name, v.version)
+		v.warnf("--%s is not a known flag of etcd %s. etcd exits if it lacks the flag", name, v.Version)
 	}
 }
 
 // canJudge reports whether the table shows what etcd does with a flag. That needs a known release, and
 // a flag that reaches etcd. Exec removes the discovery flags.
 func (v *versionCheck) canJudge(flag string) bool {
-	return v.inTable() && !strings.HasPrefix(flag, "discovery")
+	return v.Supported() && !strings.HasPrefix(flag, "discovery")
 }
 
 // isFlagWithoutKey reports whether etcd accepts a flag that is not in the table. Most of these are
@@ -218,13 +219,13 @@ func isFlagWithoutKey(flag string) bool {
 func (v *versionCheck) warnOfUnknownRelease() {
 	for _, flag := range sortedKeys(v.settings) {
 		s := v.settings[flag]
-		mayBeOld := v.minor == 0 || (v.minor == 5 && !v.patchKnown)
+		mayBeOld := v.MayLackTLSKeys()
 		since := ""
 		switch {
 		case s.value == "":
 		case isAllowedName(flag) && mayBeOld:
 			since = "3.5.15"
-		case flag == skipSAN && v.enabled(flag) && v.minor == 0:
+		case flag == skipSAN && v.enabled(flag) && v.Minor() == 0:
 			since = "3.6.0"
 		case s.origin == originFlag && isTLSVersion(flag) && mayBeOld:
 			since = "3.5.8"
@@ -237,18 +238,13 @@ func (v *versionCheck) warnOfUnknownRelease() {
 
 // checkOwnFile reports keys of the user's file that do not work as written in etcd 3.4 and 3.5.
 func (v *versionCheck) checkOwnFile() error {
-	if v.minor > 5 {
-		return nil
-	}
-	// 3.5.14 is the first release whose file has the keys for allowed certificates.
-	tooOld := v.minor == 4 || (v.patchKnown && v.patch < 14)
 	for _, flag := range sortedKeys(v.settings) {
-		if tooOld && isAllowedName(flag) && v.settings[flag].value != "" {
-			v.warnf("%s is not enforced: etcd %s does not read it from a file", v.place(flag), v.version)
+		if v.LacksAllowedNameKeys() && isAllowedName(flag) && v.settings[flag].value != "" {
+			v.warnf("%s is not enforced: etcd %s does not read it from a file", v.place(flag), v.Version)
 		}
 	}
 	s := v.settings[retention]
-	if s.value == "" || v.settings[compactionMode].value != "" {
+	if v.HasDefaultCompactionMode() || s.value == "" || v.settings[compactionMode].value != "" {
 		return nil
 	}
 	const hint = "add auto-compaction-mode: periodic"
@@ -257,10 +253,10 @@ func (v *versionCheck) checkOwnFile() error {
 	switch {
 	case hours > 0:
 		v.warnf("%s has no effect in etcd 3.4 and 3.5 without a mode; %s", s.place, hint)
-	case period != 0 && v.minor == 0:
+	case period != 0 && v.Minor() == 0:
 		v.warnf("%s makes etcd 3.4 and 3.5 exit without a mode; %s", s.place, hint)
 	case period != 0:
-		return withHint(invalidf("%s needs a mode in etcd %s", s.place, v.version), hint)
+		return withHint(invalidf("%s needs a mode in etcd %s", s.place, v.Version), hint)
 	}
 	return nil
 }

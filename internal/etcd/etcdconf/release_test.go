@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 )
 
 func TestCheckVersion(t *testing.T) {
@@ -161,8 +163,8 @@ func TestYAMLErrors(t *testing.T) {
 
 func TestFlagsThatEtcd38Lacks(t *testing.T) {
 	for _, flag := range []string{"--max-snapshots=5", "--v2-deprecation=write-only"} {
-		for minor, refused := range map[int]bool{7: false, 8: true, NewestMinor + 1: false} {
-			v := &versionCheck{Config: &Config{}, release: release{minor: minor}, launch: Launch{Command: []string{"etcd", flag}}}
+		for minor, refused := range map[int]bool{7: false, 8: true, etcdversion.NewestMinor + 1: false} {
+			v := &versionCheck{Config: &Config{}, release: release{etcdversion.OfMinor(minor)}, launch: Launch{Command: []string{"etcd", flag}}}
 			v.checkFlags()
 			if err := v.Objections.Refusal(Fatal); (err != nil) != refused {
 				t.Errorf("%s with 3.%d: %v", flag, minor, err)

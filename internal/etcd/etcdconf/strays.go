@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 )
 
@@ -67,7 +68,9 @@ func (d *document) checkValue(k key, path string) {
 }
 
 // everywhere reports whether each minor has the key.
-func (k key) everywhere() bool { return k.since == oldestMinor && k.until == NewestMinor }
+func (k key) everywhere() bool {
+	return k.since == etcdversion.OldestMinor && k.until == etcdversion.NewestMinor
+}
 
 // refusedBy names the minors that have the key.
 func (k key) refusedBy() string {

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -343,13 +343,13 @@ func (r *run) plan(s survey) *exit.Error {
 
 // warnOfRelease warns of the faults in a member's release of etcd that concern a defragmentation.
 func (r *run) warnOfRelease(m member) {
-	if crashesOnFailure(m.status.Version) && r.firstTime(crashingRelease) {
+	if etcdversion.Parse(m.status.Version).CrashesOnFailedDefrag() && r.firstTime(crashingRelease) {
 		exit.Message{
 			Msg:   m.name() + " runs etcd " + m.status.Version + ", which crashes if its disk fills up during a defragmentation",
 			Hints: []string{"upgrade to etcd 3.4.35, 3.5.17 or later"},
 		}.Warn(r.Log)
 	}
-	if missesStreams(m.status.Version) && r.firstTime(uncountedStreams) {
+	if etcdversion.Parse(m.status.Version).MissesStreams() && r.firstTime(uncountedStreams) {
 		exit.Message{
 			Msg: m.name() + " runs etcd " + m.status.Version + ", whose metrics can miss a snapshot that it is sending",
 			Note: "With several client listeners, this release counts the requests of only one. " +
@@ -357,12 +357,6 @@ func (r *run) warnOfRelease(m member) {
 			Hints: []string{"do not run backups and defrag at the same time", "upgrade to etcd 3.6.6 or later"},
 		}.Warn(r.Log)
 	}
-}
-
-// missesStreams reports whether this release of etcd exports the gRPC counters of only one client listener.
-func missesStreams(version string) bool {
-	v, err := semver.NewVersion(version)
-	return err == nil && v.Major == 3 && v.Minor == 6 && v.Patch < 6
 }
 
 // compact discards the history. Each voter is asked, because the request waits only for the member

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
@@ -96,15 +95,6 @@ func noRoom(disk Disk, needed int64) *exit.Error {
 		e.Hints = slices.Insert(e.Hints, 0, "delete "+pattern+", which a failed defragmentation has left")
 	}
 	return e
-}
-
-// crashesOnFailure reports whether this release of etcd panics if a defragmentation fails.
-func crashesOnFailure(version string) bool {
-	v, err := semver.NewVersion(version)
-	if err != nil || v.Major != 3 {
-		return false
-	}
-	return (v.Minor == 4 && v.Patch < 35) || (v.Minor == 5 && v.Patch < 17)
 }
 
 func megabytes(size int64) float64 { return float64(size) / 1e6 }

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -44,7 +45,7 @@ func (p *Promotion) verify(ctx context.Context) error {
 	case own.Revision < theirs.Revision:
 		p.why = reason{cause: fmt.Sprintf("it is at revision %d of %d", own.Revision, theirs.Revision)}
 		return nil
-	case etcdconf.Older(theirs.Version, own.Version) || etcdconf.Older(own.Version, theirs.Version):
+	case etcdversion.Older(theirs.Version, own.Version) || etcdversion.Older(own.Version, theirs.Version):
 		exit.Message{
 			Msg:     "the learner's keys are not compared, because no reachable voter runs its minor of etcd",
 			Details: []string{exit.Detail("learner", own.Version), exit.Detail(phrase.Member(with.Name, with.ID), theirs.Version)},
@@ -167,7 +168,7 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 		if s.Leader == s.MemberID {
 			rank = 0
 		}
-		if !etcdconf.Older(s.Version, own.Version) && !etcdconf.Older(own.Version, s.Version) {
+		if !etcdversion.Older(s.Version, own.Version) && !etcdversion.Older(own.Version, s.Version) {
 			rank += 2
 			same = append(same, m)
 		}

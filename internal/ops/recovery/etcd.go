@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -47,8 +47,7 @@ func (b *recovery) runTemporaryEtcd(ctx context.Context, dir string, index uint6
 		"--listen-client-urls", "unix://"+socket, "--advertise-client-urls", peer, "--listen-peer-urls", peer,
 		"--heartbeat-interval", "20", "--election-timeout", "200",
 		"--quota-backend-bytes=-1") // with a quota, the writes at the end of the log would be dropped
-	if minor, _ := etcdconf.Minor(b.EtcdVersion); minor == 4 {
-		// etcd 3.4 stores its applied index only when it writes a key or a snapshot.
+	if etcdversion.Parse(b.EtcdVersion).StoresIndexOnlyWithWrites() {
 		cmd.Args = append(cmd.Args, "--snapshot-count=1")
 	}
 	cmd.Env = append(b.Node.Etcd.DataVariables(), "PATH="+os.Getenv("PATH"))

@@ -11,8 +11,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -45,8 +45,8 @@ func (b *recovery) snapshot() (*os.File, error) {
 
 // reopen lets a real etcd apply the whole log, on a copy.
 func (b *recovery) reopen(ctx context.Context) (err error) {
-	if etcdconf.Older(b.EtcdVersion, b.version) {
-		have, _ := etcdconf.Minor(b.version)
+	if etcdversion.Older(b.EtcdVersion, b.version) {
+		have := etcdversion.Parse(b.version).Minor()
 		return &exit.Error{
 			Status: exit.Config, Reason: exit.ReasonEtcdVersion,
 			Msg:     fmt.Sprintf("the newest data belongs to etcd 3.%d, and etcd %s cannot read newer data", have, b.EtcdVersion),

@@ -9,9 +9,9 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/shell"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
@@ -132,7 +132,7 @@ func (b *recovery) warnOfV2Keys(state *seed.State) {
 	if b.Node.Etcd.EnableV2() {
 		evidence = append(evidence, "enable-v2 is set")
 	}
-	if minor, _ := etcdconf.Minor(b.version); b.here != nil && minor <= 5 { // later releases have no v2 API
+	if b.here != nil && etcdversion.Parse(b.version).MayHaveV2API() {
 		switch found, err := seed.HasV2Data(state); {
 		case err != nil:
 			b.Node.Log.Warn("cannot check whether this member has v2 keys, which a recovery does not keep", zap.Error(err))

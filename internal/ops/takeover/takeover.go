@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -148,7 +149,7 @@ func (cfg *Options) Ask(ctx context.Context, pre *Preconditions) (list etcdclien
 		}
 		answered[s.MemberID] = true
 		pre.Answer++
-		pre.TooOld = pre.TooOld || !dbcopy.Usable(s.Version)
+		pre.TooOld = pre.TooOld || !etcdversion.Parse(s.Version).SendsCompleteDatabase()
 		if list.ClusterID != 0 && l.ClusterID != list.ClusterID {
 			pre.SameID = false
 		}

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -78,7 +78,7 @@ func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, 
 
 func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 	t := n.Etcd.PeerTLS
-	minor, _ := etcdconf.Minor(etcdVersion)
+	minor := etcdversion.Parse(etcdVersion).Minor()
 	return peertls.Config{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, ClientCertFile: t.ClientCertFile, ClientKeyFile: t.ClientKeyFile,
 		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,

@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/seed"
@@ -115,7 +115,7 @@ func FromSurvivor(ctx context.Context, endpoint string, o Options) (*seed.Staged
 // can be copied. Usually it sends its log, of which etcd keeps 5000 entries. If the log begins
 // later, as after a restore, it sends its small database.
 func LogIsShort(leader etcdclient.Status, etcdVersion string) bool {
-	return !etcdconf.Older(leader.Version, etcdVersion) && leader.Committed < maxTail && leader.DBSize < shortDB &&
+	return !etcdversion.Older(leader.Version, etcdVersion) && leader.Committed < maxTail && leader.DBSize < shortDB &&
 		uint64(max(leader.Revision, 0)) <= leader.Committed
 }
 

@@ -3,11 +3,10 @@ package dbcopy
 import (
 	"fmt"
 
-	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
 const (
@@ -50,9 +49,9 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 		g := &candidates[i]
 		switch {
 		case len(g.Status.Errors) > 0 || g.Status.IsLearner || g.Status.Leader == 0:
-		case !Usable(g.Status.Version):
+		case !etcdversion.Parse(g.Status.Version).SendsCompleteDatabase():
 			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": only 3.5.6 and newer send a complete database")
-		case etcdconf.NewerThanKnown(g.Status.Version):
+		case etcdversion.Parse(g.Status.Version).NewerThanKnown():
 			return Donor{}, NoDonorError("etcd " + g.Status.Version + " runs at " + g.Endpoint + ": this etcdinit does not know its database")
 		case g.Status.Leader == g.ID:
 			leader = g
@@ -60,11 +59,11 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 			best = g
 		}
 	}
-	if etcdconf.Older(etcdHere, "3.5.0") {
+	if etcdversion.Parse(etcdHere).CannotStartFromCopy() {
 		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: only 3.5 and newer start from another member's database")
 	}
 	switch {
-	case etcdconf.NewerThanKnown(etcdHere):
+	case etcdversion.Parse(etcdHere).NewerThanKnown():
 		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: this etcdinit does not know its database")
 	case best != nil:
 		return *best, nil
@@ -75,11 +74,4 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 			leader.Status.DBSize/1e6))
 	}
 	return *leader, nil
-}
-
-// Usable reports whether this version of etcd sends a database that can be used: before 3.5.6
-// its index may be wrong, and in 3.4 it has no term.
-func Usable(version string) bool {
-	v, err := semver.NewVersion(version)
-	return err == nil && v.Major == 3 && !v.LessThan(semver.Version{Major: 3, Minor: 5, Patch: 6})
 }

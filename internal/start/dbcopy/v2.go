@@ -3,8 +3,8 @@ package dbcopy
 import (
 	"context"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 )
 
 // checkNoV2 returns a NoDonorError unless the database is known to be all of a member's data. The
@@ -22,7 +22,7 @@ func (o *Options) checkNoV2(ctx context.Context, cluster etcdclient.Cluster, vot
 		return NoDonorError("enable-v2 is set" + why)
 	}
 	for _, v := range voters {
-		if !etcdconf.Older(v.Status.Version, "3.6.0") {
+		if !etcdversion.Parse(v.Status.Version).HasV2API() {
 			continue
 		}
 		switch serves, err := cluster.ServesV2(ctx, v.Endpoint); {

@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"slices"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -135,7 +135,7 @@ func (f *Facts) addition(peers []barrier.PeerView) []string {
 		return nil
 	}
 	c := f.Commands
-	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdconf.Older(p.Last.Version, "3.5.0") })
+	old := slices.ContainsFunc(peers, func(p barrier.PeerView) bool { return etcdversion.Parse(p.Last.Version).CrashesOnNewerJoiner() })
 	if old && f.EtcdVersion == "" {
 		c = c.WithVersion()
 	}

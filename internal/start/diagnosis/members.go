@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -21,8 +21,8 @@ func MembersDiffer(s *seed.State, c seed.Comparison, discovered int) exit.Messag
 	if len(s.Members) == discovered {
 		m.Msg = "the database and discovery have different members or peer URLs"
 	}
-	// Before 3.6, etcd takes its members from the v2 store, and a restore may leave the old ones in the database.
-	if len(c.Added) == 0 && etcdconf.Older(s.ClusterVersion, "3.6.0") {
+	// A restore may leave the old members in the database.
+	if len(c.Added) == 0 && etcdversion.Parse(s.ClusterVersion).TakesMembersFromV2Store() {
 		m.Hints = slices.Concat(m.Hints, []string{
 			"if etcd does not list the extra members, they are left over from a restore, and matter for an upgrade to etcd 3.6",
 		})

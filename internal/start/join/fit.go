@@ -3,8 +3,8 @@ package join
 import (
 	"context"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
@@ -71,14 +71,13 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 	}
 }
 
-// RequiresVersion reports whether only an etcd of known version may join a member of this version. etcd
-// 3.6 writes an entry on which every etcd 3.4 crashes, at each start.
-func RequiresVersion(member string) bool { return etcdconf.Older(member, "3.5.0") }
+// RequiresVersion reports whether only an etcd of known version may join a member of this version.
+func RequiresVersion(member string) bool { return etcdversion.Parse(member).CrashesOnNewerJoiner() }
 
 // checkUnknownVersion looks for a member for which RequiresVersion holds.
 func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
 	for m, s := range t.answering(ctx) {
-		if etcdconf.NewerThanKnown(s.Version) {
+		if etcdversion.Parse(s.Version).NewerThanKnown() {
 			t.UntestedVersion = s.Version
 		}
 		if RequiresVersion(s.Version) {
@@ -96,29 +95,29 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	answered := 0
 	for m, s := range t.answering(ctx) {
 		answered++
-		if etcdconf.Older(t.node.EtcdVersion, s.StorageVersion) {
+		if etcdversion.Older(t.node.EtcdVersion, s.StorageVersion) {
 			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
 		}
-		if oldest.Version == "" || etcdconf.Older(s.Version, oldest.Version) {
+		if oldest.Version == "" || etcdversion.Older(s.Version, oldest.Version) {
 			member = m
 			oldest = s
 		}
 	}
-	here, known := etcdconf.Minor(t.node.EtcdVersion)
-	there, ok := etcdconf.Minor(oldest.Version)
+	here := etcdversion.Parse(t.node.EtcdVersion)
+	there := etcdversion.Parse(oldest.Version)
 	switch {
-	case !known || !ok:
-	case here < there && t.Running.OwnEntry == decision.StartedVoter:
+	case !here.Known() || !there.Known():
+	case here.Minor() < there.Minor() && t.Running.OwnEntry == decision.StartedVoter:
 		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
 		// the cluster within seconds of its removal. A voter that is down may keep it there too.
 		if answered >= len(t.remaining()) {
 			return Cause{Kind: LastOfMinor, Member: member, Version: oldest.Version}
 		}
-	case here < there && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
+	case here.Minor() < there.Minor() && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
 		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
-	case here > there+1:
+	case here.Minor() > there.Minor()+1:
 		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
-	case here == 6 && there == 5 && !t.node.Etcd.SkipsV2Check():
+	case here.RefusesV2Keys() && there.HasV2API() && !t.node.Etcd.SkipsV2Check():
 		return t.v2Keys(ctx)
 	}
 	return Cause{}

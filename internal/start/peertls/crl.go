@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
-
-// derOnly is the first minor of etcd that does not read a revocation list in PEM.
-const derOnly = 6
 
 // IsPEMCRL reports that a revocation list is in PEM: etcd before 3.6 reads it, and a
 // newer one refuses every certificate.
@@ -32,7 +30,7 @@ func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
 		return fmt.Sprintf("peer-crl-file cannot be read, so etcd refuses every certificate: %v", err)
 	}
 	if block, _ := pem.Decode(data); block != nil && block.Type == "X509 CRL" {
-		if etcdMinor >= derOnly {
+		if etcdversion.OfMinor(etcdMinor).RefusesPEMCRL() {
 			return fmt.Sprintf("peer-crl-file %s is in PEM, and etcd 3.%d reads DER only, so it refuses every certificate "+
 				"(openssl crl -in %s -outform DER -out …)",
 				path, etcdMinor, path)

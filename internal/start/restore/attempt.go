@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/checktrace"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -246,8 +247,8 @@ func (a *attempt) handleReadError(ctx context.Context, name string, err error, r
 // checkSnapshotVersion refuses a snapshot that the etcd here could not read: a newer one, or
 // one that is two minors older (etcd upgrades only from one minor to the next).
 func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
-	minor, known := etcdconf.Minor(a.EtcdVersion)
-	have, ok := etcdconf.Minor(s.Version)
+	here := etcdversion.Parse(a.EtcdVersion)
+	have := etcdversion.Parse(s.Version).Minor()
 	details := []string{exit.Detail("snapshot", s.Source)}
 	origin := fmt.Sprintf("the snapshot comes from etcd 3.%d", have)
 	fitting := fmt.Sprintf("etcd 3.%d or 3.%d", have, have+1)
@@ -258,19 +259,19 @@ func (a *attempt) checkSnapshotVersion(s *seed.Staged) error {
 		}
 	}
 	switch {
-	case !ok || have == 0: // a cluster reports 3.0 until its leader knows the version of every member
+	case have == 0: // also, a cluster reports 3.0 until its leader knows the version of every member
 		a.Warn(exit.Message{
 			Msg: "the snapshot does not record its etcd version, so compatibility is not checked", Details: details,
 			Hints: []string{"run the minor version that took the snapshot, or the next one"},
 		})
-	case !known:
+	case !here.Known():
 		a.Warn(exit.Message{
 			Msg: origin + ", and the version of the etcd here is unknown", Details: details,
 			Hints: []string{"it must be " + fitting + "; set --etcd-version to have this checked"},
 		})
-	case have > minor:
+	case have > here.Minor():
 		return refuse("cannot read newer data", "restore with "+fitting)
-	case have+1 < minor:
+	case have+1 < here.Minor():
 		return refuse("cannot skip a minor version", "restore with "+fitting+", then upgrade")
 	}
 	return nil

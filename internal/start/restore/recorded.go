@@ -3,7 +3,7 @@ package restore
 import (
 	"slices"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -26,11 +26,11 @@ func (r Recorded) Started() peerset.List {
 	return Distinct(started)
 }
 
-// mayLackStarts reports whether a member without a name may have started nevertheless. etcd 3.5.1 to
-// 3.5.19 never update a member in the database (etcd's issue 19557). A snapshot has no patch version,
-// but such a database has no client URLs for the original members, and no names for all later ones.
+// mayLackStarts reports whether a member without a name may have started nevertheless. Some releases
+// never update a member in the database. A snapshot has no patch version, but a database of
+// these releases has no client URLs for the original members, and no names for all later ones.
 func (r Recorded) mayLackStarts(started []seed.Member) bool {
-	if minor, _ := etcdconf.Minor(r.Version); minor != 5 {
+	if !etcdversion.Parse(r.Version).HasStaleMembersBug() {
 		return false
 	}
 	unpublished := slices.ContainsFunc(started, func(m seed.Member) bool { return len(m.ClientURLs) == 0 })

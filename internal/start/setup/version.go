@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/launch"
 )
@@ -19,7 +19,7 @@ func ReadVersion(ctx context.Context, given string, environ []string, log *zap.L
 	if strings.HasPrefix(given, "/") {
 		return launch.Program{Path: given, Environ: environ, Log: log}.Version(ctx)
 	}
-	if _, readable := etcdconf.Minor(given); readable || given == "" {
+	if etcdversion.Parse(given).Known() || given == "" {
 		return given
 	}
 	exit.Message{

@@ -22,8 +22,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coreos/go-semver/semver"
-
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -43,20 +42,22 @@ type Etcd struct {
 // Check refuses an etcd that skips a minor, that is older than the data allows, or that cannot have
 // its v2 keys. Only a start of etcd 3.6 on older data reads the log for that.
 func Check(e Etcd, s *seed.State) (warnings []exit.Message, err error) {
-	here, known := etcdconf.Minor(e.Version)
-	cluster, _ := etcdconf.Minor(s.ClusterVersion)
-	storage, _ := etcdconf.Minor(s.StorageVersion)
-	target, _ := etcdconf.Minor(s.DowngradeTarget)
+	release := etcdversion.Parse(e.Version)
+	here := release.Minor()
+	cluster := etcdversion.Parse(s.ClusterVersion).Minor()
+	storage := etcdversion.Parse(s.StorageVersion).Minor()
+	target := etcdversion.Parse(s.DowngradeTarget).Minor()
+	dataMayHaveV2 := cluster > 0 && etcdversion.OfMinor(max(cluster, storage)).HasV2API()
 	switch {
-	case here == 6 && storage < 6 && cluster > 0 && cluster < 6 && !e.SkipsV2Check && hasV2Keys(s):
+	case release.RefusesV2Keys() && dataMayHaveV2 && !e.SkipsV2Check && hasV2Keys(s):
 		return nil, v2Keys(e, s)
-	case !known || cluster == 0: // a new cluster has version 3.0 until its members have compared theirs
+	case !release.Known() || cluster == 0: // a new cluster has version 3.0 until its members have compared theirs
 		return nil, nil
 	case cluster < here-1 && (s.Self == nil || !s.Self.IsLearner):
 		return nil, skipped(e, s, cluster, here)
-	case here >= 6 && storage > here:
+	case release.ReadsStorageVersion() && storage > here:
 		return olderThanData(e, s, storage, here)
-	case cluster <= here, target == here, here == 4 && cluster == 5 && e.NextCompatible:
+	case cluster <= here, target == here, release.OpensNextMinorByFlag() && cluster == here+1 && e.NextCompatible:
 		return nil, nil
 	}
 	return olderThanData(e, s, cluster, here)
@@ -81,19 +82,10 @@ func v2Keys(e Etcd, s *seed.State) error {
 	}
 }
 
-// upgradeTarget names the releases of a minor to which a cluster can be upgraded. etcd 3.7.0 to 3.7.3 panic
-// on entries that 3.5 has left in the log.
-func upgradeTarget(minor int) string {
-	if minor == 7 {
-		return "3.7.4 or later"
-	}
-	return fmt.Sprintf("3.%d", minor)
-}
-
 func skipped(e Etcd, s *seed.State, data, here int) error {
 	var path []string
 	for minor := data + 1; minor <= here; minor++ {
-		path = append(path, upgradeTarget(minor))
+		path = append(path, etcdversion.OfMinor(minor).UpgradeTarget())
 	}
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonEtcdTooNew,
@@ -133,7 +125,7 @@ func lowered(e Etcd, s *seed.State, data, here int) error {
 	switch {
 	case s.DowngradeTarget != "" && here == data-1:
 		err.Hints = append(err.Hints, fmt.Sprintf("let it run until etcdctl endpoint status shows the storage version 3.%d", here))
-	case data == 5:
+	case etcdversion.OfMinor(data - 1).OpensNextMinorByFlag():
 		err.Hints = append(err.Hints, "to downgrade, use etcd 3.4.32 or later with next-cluster-version-compatible")
 	default:
 		err.Hints = append(err.Hints, fmt.Sprintf("to downgrade, go one minor at a time, and first run etcdctl downgrade enable 3.%d", data-1))
@@ -153,22 +145,23 @@ func evidence(s *seed.State) []string {
 // UntestedWarning returns a warning if the etcd is newer than every minor that etcdinit knows.
 func UntestedWarning(version string) (exit.Message, bool) {
 	return exit.Message{
-		Msg:   fmt.Sprintf("etcd %s is newer than 3.%d, the last minor that this etcdinit knows", version, etcdconf.NewestMinor),
+		Msg:   fmt.Sprintf("etcd %s is newer than 3.%d, the last minor that this etcdinit knows", version, etcdversion.NewestMinor),
 		Hints: []string{"upgrade etcdinit"},
-	}, etcdconf.NewerThanKnown(version)
+	}, etcdversion.Parse(version).NewerThanKnown()
 }
 
 // PatchWarning returns a warning if a peer runs a release of the previous minor that etcd's upgrade
 // guide calls too old. The data does not record a patch release, so only a peer can tell it.
 func PatchWarning(version, peer, peerVersion string) (exit.Message, bool) {
-	here, _ := etcdconf.Minor(version)
-	least, known := map[int]semver.Version{6: {Major: 3, Minor: 5, Patch: 32}, 7: {Major: 3, Minor: 6, Patch: 11}}[here]
-	theirs, err := semver.NewVersion(peerVersion)
-	if !known || err != nil || theirs.Minor != least.Minor || !theirs.LessThan(least) {
+	here := etcdversion.Parse(version)
+	least, needs := etcdversion.Parse(peerVersion).NeedsPatchBefore(here)
+	if !needs {
 		return exit.Message{}, false
 	}
 	return exit.Message{
-		Msg:   fmt.Sprintf("%s runs etcd %s, but an upgrade to 3.%d needs %s or later", peer, peerVersion, here, least),
-		Hints: []string{fmt.Sprintf("upgrade the other members to the latest 3.%d release first, then to %s", least.Minor, upgradeTarget(here))},
+		Msg: fmt.Sprintf("%s runs etcd %s, but an upgrade to 3.%d needs %s or later", peer, peerVersion, here.Minor(), least),
+		Hints: []string{
+			fmt.Sprintf("upgrade the other members to the latest 3.%d release first, then to %s", least.Minor(), here.UpgradeTarget()),
+		},
 	}, true
 }
