@@ -450,7 +450,7 @@ func (f *faults) fullDisk(t *testing.T, small savedSnapshot) {
 		const script = `mkdir full && mount -t tmpfs -o size=20m none full && cp "$0"/* full || exit 1
 			"$@"; status=$?; diff -r "$0" full && exit $status`
 		args := slices.Concat([]string{"-m", "sh", "-c", script, e.location, etcdinit}, f.saveArgs("full", "--keep", "1"))
-		wantEnd(t, f.h.Run("unshare", args...), 31, "no space left for full/etcd-", "df -h")
+		wantEnd(t, f.h.Run("unshare", args...), 31, "no space left for full/etcd-")
 	})
 }
 

@@ -55,7 +55,7 @@ type command struct {
 	ignoresVariables bool
 	// wrapsCommand means that the arguments are another program's command line, which keeps its order.
 	wrapsCommand bool
-	// writesLocation means that a failed write concerns a snapshot location, not the data directory.
+	// writesLocation means that a failure concerns a snapshot location, not the data directory.
 	writesLocation bool
 	// printsDataDir means that an error need not recommend etcdinit inspect.
 	printsDataDir bool

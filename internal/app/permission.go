@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -59,4 +60,15 @@ func snapshotOwnerHints(path string, owner int, restores bool) []string {
 		fmt.Sprintf("if etcd runs as root or as the owner of %s, set runAsUser: %d in this container's securityContext", path, owner),
 		"otherwise give the snapshots and their directory to etcd's user with chown -R, and run this container as that user",
 	}
+}
+
+// nearest is path, or its nearest existing parent.
+func nearest(path string) string {
+	for path != filepath.Dir(path) {
+		if _, err := os.Lstat(path); err == nil {
+			break
+		}
+		path = filepath.Dir(path)
+	}
+	return path
 }

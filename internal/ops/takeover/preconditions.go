@@ -18,7 +18,7 @@ type Preconditions struct {
 	Empty    bool // this node's data directory
 	Answer   int  // survivors that answer
 	SameID   bool // they all have the same cluster ID
-	TooOld   bool // at least one of them runs an etcd whose database cannot be used, see dbcopy.Usable
+	TooOld   bool // at least one of them runs an etcd whose database cannot be used for a copy
 	Quorum   bool // at least one of them has a quorum, or that cannot be ruled out
 	Listed   bool // all list the member
 	Voter    bool // as a voter

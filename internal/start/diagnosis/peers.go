@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,8 +22,6 @@ type Finding struct {
 	hint    string
 	// example is evidence that differs among peers with the same problem. One of them is shown.
 	example string
-	// sum is the short checksum of the peer's snapshot, if that is the problem.
-	sum string
 }
 
 // rank orders findings by how likely they are the cause of a wait.
@@ -71,7 +68,7 @@ func (f *Facts) explain(out decision.Outcome) exit.Message {
 	for i := range groups {
 		g := &groups[i]
 		if i == 0 && g.cause != "" {
-			m.Msg = cmp.Or(differentSums(&f.View, groups), g.headline())
+			m.Msg = g.headline()
 		}
 		m.Details = append(m.Details, g.detail())
 	}
@@ -87,29 +84,6 @@ func (f *Facts) offerWithout(hints []string, out decision.Outcome) []string {
 	}
 	seen := evidence{Facts: f, peers: out.Peers}
 	return slices.Concat(hints, seen.hints(leavingOut))
-}
-
-// differentSums is a first line with the checksums of this node's snapshot and of up to three others. It
-// is "" unless different snapshots are the first finding.
-func differentSums(view *barrier.View, groups []group) string {
-	ours := shortSum(view.Plan.Content)
-	var theirs []string
-	for i := range groups {
-		if sum := groups[i].sum; sum == "" || sum == ours || len(theirs) == 3 {
-			break
-		}
-		theirs = append(theirs, groups[i].sum)
-	}
-	if ours == "" || len(theirs) == 0 {
-		return ""
-	}
-	return "the snapshots differ: SHA-256 " + ours + " here, " + strings.Join(theirs, ", ") + " on peers"
-}
-
-// shortSum returns the first digits of the SHA-256 in the field content of the peer protocol, or "".
-func shortSum(content string) string {
-	sum := regexp.MustCompile(`[0-9a-f]{64}`).FindString(content)
-	return sum[:min(len(sum), 12)]
 }
 
 func addFinding(groups []group, found Finding, p *barrier.PeerView) []group {
@@ -232,7 +206,7 @@ func (f *Facts) finding(p *barrier.PeerView) Finding {
 			return Finding{
 				rank: mistake, cause: "the snapshot to restore differs on %s",
 				hint:    "give every node the same --restore-snapshot, check that all see the same files, and wait until each has read it",
-				problem: "restores " + cmp.Or(theirs, "nothing") + ", this node " + cmp.Or(ours, "nothing"), sum: shortSum(theirs),
+				problem: "restores " + cmp.Or(theirs, "nothing") + ", this node " + cmp.Or(ours, "nothing"),
 			}
 		}
 		return f.otherPlan(last.Answer.Members)

@@ -1,9 +1,6 @@
 package snapstore
 
 import (
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,18 +31,6 @@ func TestHintsForAMissingDirectory(t *testing.T) {
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()
 		if _, statErr := os.Stat(dir); err != nil || statErr != nil {
 			t.Errorf("%q: %v, %v: %s", command, err, statErr, out)
-		}
-	}
-}
-
-func TestCertificateForAnotherHostShowsItsNames(t *testing.T) {
-	for want, cert := range map[string]*x509.Certificate{
-		`"s3.example.org", 192.0.2.1`: {DNSNames: []string{"s3.example.org"}, IPAddresses: []net.IP{{192, 0, 2, 1}}},
-		`common name "minio"`:         {Subject: pkix.Name{CommonName: "minio"}},
-	} {
-		e := new(s3Client).certificateFailure("list", "s3://b", cert.VerifyHostname("192.0.2.9"))
-		if details := strings.Join(e.Details, "\n"); !strings.Contains(details, want) {
-			t.Errorf("the details are %q, want %q", details, want)
 		}
 	}
 }

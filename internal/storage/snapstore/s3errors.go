@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -115,12 +114,10 @@ func (c *s3Client) requestFailure(action, place string, err error) *exit.Error {
 func (c *s3Client) certificateFailure(action, place string, err error) *exit.Error {
 	e := &exit.Error{Status: exit.Config, Reason: exit.ReasonBackupCertificate, Msg: "the certificate of the S3 server is not valid", Err: err}
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
-	wrongHost, isWrongHost := errors.AsType[x509.HostnameError](err)
 	switch {
 	case isInvalid && invalid.Reason == x509.Expired: // this host's clock may not be set yet
 		return withHints(unavailable(action, place, err), "if the clock of this host is right, renew the server's certificate")
-	case isWrongHost:
-		e.Details = []string{exit.Detail("its names", certificateNames(wrongHost.Certificate))}
+	case isA[x509.HostnameError](err):
 		e.Msg = "the certificate of the S3 server is for another host name"
 		e.Hints = []string{"use one of the certificate's names in " + c.endpointOrigin() + ", or add this name to the certificate"}
 	case isA[x509.UnknownAuthorityError](err):
@@ -131,26 +128,6 @@ func (c *s3Client) certificateFailure(action, place string, err error) *exit.Err
 		}
 	}
 	return e
-}
-
-// certificateNames lists the names and addresses that a certificate is valid for. Go's own error names
-// only those of the kind that was asked for.
-func certificateNames(cert *x509.Certificate) string {
-	const most = 10
-	var names []string
-	for _, name := range cert.DNSNames {
-		names = append(names, strconv.Quote(name)) // The server has chosen these bytes.
-	}
-	for _, ip := range cert.IPAddresses {
-		names = append(names, ip.String())
-	}
-	switch {
-	case len(names) == 0:
-		return fmt.Sprintf("none; its common name %q does not count", cert.Subject.CommonName)
-	case len(names) > most:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }
 
 // endpointOrigin names the setting that chooses the server.
