@@ -56,8 +56,13 @@ func read(t *testing.T, name string) string {
 }
 
 // A replace line would break "go run …@latest"; a tool line would pull a tool's modules into
-// the program's; a toolchain line would ask for more than the program needs.
+// the program's. Without a toolchain line, an older Go would fetch the release of the go line, which has
+// no security fixes.
 func TestModulesCanBeRunFromAfar(t *testing.T) {
+	toolchain := directive(read(t, "go.mod"), "toolchain")
+	if toolchain == "" {
+		t.Error("go.mod has no toolchain line")
+	}
 	for _, name := range files(t) {
 		if path.Base(name) != "go.mod" || strings.HasPrefix(name, "tools/") || strings.Contains(name, "testdata") {
 			continue
@@ -66,8 +71,11 @@ func TestModulesCanBeRunFromAfar(t *testing.T) {
 		if name != "go.mod" { // a plugin of its own module is built from this tree
 			mod = strings.Replace(mod, "\nreplace github.com/etcdinit/etcdinit => ../..\n", "\n", 1)
 		}
-		if line := directive(mod, "replace", "tool", "toolchain", "exclude"); line != "" {
+		if line := directive(mod, "replace", "tool", "exclude"); line != "" {
 			t.Errorf("%s has the line %q: tools are pinned in tools/pinned/NAME/go.mod", name, line)
+		}
+		if got := directive(mod, "toolchain"); got != toolchain {
+			t.Errorf("%s has the line %q, want %q as in go.mod", name, got, toolchain)
 		}
 	}
 }

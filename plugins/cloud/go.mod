@@ -2,6 +2,8 @@ module github.com/etcdinit/etcdinit/plugins/cloud
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require github.com/hashicorp/go-discover v1.4.0
 
 require (
