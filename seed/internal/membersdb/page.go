@@ -33,6 +33,10 @@ const (
 	maxPage    = 1 << 30 // bytes of one page with its overflow
 	maxWhole   = 1 << 20 // bytes of a page that is read at once; damage can make any page look huge
 	maxKey     = 1 << 17 // bytes of a key, and of an inline bucket; bbolt has lower limits
+
+	// maxMetadata is the size in bytes of the largest value that is read whole. Such values describe buckets,
+	// members and users, and are far smaller unless they are damaged.
+	maxMetadata = 16 << 20
 )
 
 // pageFile is a database file, open for reading, at its newest valid meta page.
@@ -257,8 +261,7 @@ func (p *pageFile) read(id uint64, n int64) (data []byte, err error) {
 	return data, nil
 }
 
-// part is a part of the page, within its size. Outside a quick walk it may have up to maxPage bytes, if
-// both the page's header and the entry claim that much. A lower limit would refuse what etcd accepts.
+// part is a part of the page, within its size.
 func (pg *page) part(at, size uint64) ([]byte, error) {
 	if at+size <= uint64(len(pg.data)) {
 		return pg.data[at : at+size], nil
@@ -314,11 +317,15 @@ func (pg *page) element(i int) (el element, err error) {
 	if at+pos+ksize+vsize > pg.size {
 		return el, fmt.Errorf("page %d: entry %d points outside the page", pg.id, i)
 	}
+	readsValue := pg.file == nil || pg.file.quick == nil
+	if readsValue && (ksize > maxKey || vsize > maxMetadata) {
+		return el, fmt.Errorf("page %d: entry %d has %d bytes, which is too large for metadata", pg.id, i, ksize+vsize)
+	}
 	el.page = pg
 	el.valueAt = at + pos + ksize
 	el.valueSize = vsize
 	el.key, err = pg.part(at+pos, ksize)
-	if err == nil && (pg.file == nil || pg.file.quick == nil) {
+	if err == nil && readsValue {
 		el.value, err = pg.part(at+pos+ksize, vsize)
 	}
 	return el, err

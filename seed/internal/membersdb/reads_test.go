@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
@@ -59,5 +60,36 @@ func TestCheckDoesNotLoadAHugePage(t *testing.T) {
 	binary.NativeEndian.PutUint32(f.data[int64(p.root)*p.pageSize+12:], uint32(p.pages-p.root-1))
 	if _, err = p.check(); err != nil || f.largest > 1<<20 {
 		t.Errorf("the largest read has %d bytes: %v", f.largest, err)
+	}
+}
+
+// The root page claims the rest of a large file, and its first entry claims a part of that.
+func TestHugeMetadataEntryIsRefused(t *testing.T) {
+	t.Parallel()
+	const keySizeAt, valueSizeAt = pageHeader + 8, pageHeader + 12
+	for _, tt := range []struct {
+		name    string
+		field   int64
+		size    uint32
+		refused bool
+	}{
+		{"a value below the limit", valueSizeAt, 15 << 20, false},
+		{"a value above the limit", valueSizeAt, 16<<20 + 1, true},
+		{"a key that bbolt never writes", keySizeAt, 15 << 20, true},
+	} {
+		f := &countedFile{data: append(sample(t), make([]byte, 17<<20)...)}
+		p, err := openPages(f, int64(len(f.data)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.pages = uint64(p.size / p.pageSize)
+		root := f.data[int64(p.root)*p.pageSize:]
+		binary.NativeEndian.PutUint32(root[12:], uint32(p.pages-p.root-1))
+		binary.NativeEndian.PutUint32(root[tt.field:], tt.size)
+		_, err = p.contents()
+		refused := err != nil && strings.Contains(err.Error(), "too large for metadata")
+		if refused != tt.refused || refused && f.largest > maxWhole {
+			t.Errorf("%s: %.200v after a read of %d bytes, want refused %t", tt.name, err, f.largest, tt.refused)
+		}
 	}
 }
