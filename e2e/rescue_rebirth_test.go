@@ -494,3 +494,40 @@ func TestRebirthKilled(t *testing.T) {
 		t.Errorf("the last write is %q", got)
 	}
 }
+
+// TestRebirthDamaged: two databases are older than their logs, so a start refuses them. The dry run
+// prints the command for a recovery, which keeps every write.
+func TestRebirthDamaged(t *testing.T) {
+	t.Parallel()
+	for _, version := range minors("3.5", "3.7") {
+		t.Run(version, func(t *testing.T) {
+			c := newCluster(t, shape{size: 3, family: "4", extra: "snapshot-count: 20\n"})
+			c.CoreDNS(c.dns, c.zone)
+			c.init()
+			damaged := c.hosts[:2]
+			c.Each(damaged, func(h *lab.Host) { h.MustRun("cp", "data/member/snap/db", "old.db") })
+			procs := c.start(version)
+			c.puts(c.hosts[2], 50)
+			c.hosts[2].Put("last", "written")
+			c.SameHash(c.hosts...)
+			for _, p := range procs {
+				p.Kill()
+			}
+			old := clusterOf(t, c.hosts[2])
+			c.Each(damaged, func(h *lab.Host) {
+				h.MustRun("cp", "old.db", "data/member/snap/db")
+				wantEnd(t, h.Run(etcdinit, c.initArgs()...), 44, "rescue --rebirth", "only if rescue refuses it too")
+			})
+			c.Each(c.hosts, func(h *lab.Host) {
+				res := h.Run(etcdinit, c.rebirthArgs(version, "--dry-run")...)
+				wantEnd(t, res, 0, "damaged data: m1, m2", "no acknowledged write is lost", "--old-cluster "+old)
+			})
+			c.rebear(version, old)
+			c.init()
+			c.start(version)
+			if got := c.hosts[0].Get("last"); got != "written" {
+				t.Errorf("the last write is %q, want written", got)
+			}
+		})
+	}
+}

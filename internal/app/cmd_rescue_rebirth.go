@@ -70,10 +70,12 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 		if noEtcd != nil {
 			return noEtcd
 		}
+	}
+	if noEtcd != nil {
+		exit.Describe(noEtcd).Warn(a.log)
+	} else { // The version also decides which damage a start refuses.
 		r.EtcdPath = etcdPath
 		r.EtcdVersion = launch.Program{Path: etcdPath, Environ: a.Environ, Log: a.log}.Version(c.Context)
-	} else if noEtcd != nil {
-		exit.Describe(noEtcd).Warn(a.log)
 	}
 	var survey recovery.Survey
 	r.OnSurvey = func(left recovery.Survey) {
@@ -222,6 +224,9 @@ func (a *app) printSurvey(r *recovery.Survey) {
 		}
 		if m.Learner {
 			text += ", a learner"
+		}
+		if m.Damaged {
+			text += ", damaged"
 		}
 		if m.Name == r.Newest {
 			text += "  <- the newest"

@@ -88,7 +88,7 @@ func (b *recovery) Choose(ctx context.Context, peers restore.Peers) (restore.Cho
 		return restore.Choice{}, b.timedOut(ctx, &peers)
 	default:
 		awaited := b.collect(&peers.View)
-		if err := b.needed(&peers); err != nil {
+		if err := b.needed(&peers, len(awaited) > 0); err != nil {
 			return restore.Choice{}, err
 		}
 		if len(awaited) > 0 {
@@ -123,8 +123,10 @@ func (b *recovery) collect(view *barrier.View) (awaited []barrier.PeerView) {
 // its report or an etcd needs it, and keeps the reports of those that have left.
 func (b *recovery) mayLeave() bool { return b.Of == 0 || b.ifNeeded }
 
-// needed ends a run of RunIfNeeded as soon as the disks that are known make a quorum.
-func (b *recovery) needed(peers *restore.Peers) error {
+// needed ends a run of RunIfNeeded as soon as the disks that are known make a quorum. wouldWait
+// is set if the survey cannot be finished now.
+func (b *recovery) needed(peers *restore.Peers, wouldWait bool) error {
+	const quorum = "enough members have their data for a quorum"
 	if !b.ifNeeded {
 		return nil
 	}
@@ -136,9 +138,28 @@ func (b *recovery) needed(peers *restore.Peers) error {
 	}
 	if r, newest := b.summary(peers); newest != nil && r.CanRestart() {
 		b.OnSurvey(r)
-		return &SkippedError{"enough members have their data for a quorum"}
+		return &SkippedError{quorum}
+	}
+	if etcdRuns && wouldWait && b.ownClusterHasQuorum(&peers.View) {
+		return &SkippedError{quorum}
 	}
 	return nil
+}
+
+// ownClusterHasQuorum reports whether the disks of this disk's cluster are a quorum. Unlike the survey, it
+// ignores other clusters, and peer URLs that may only look different. A member whose etcd runs counts
+// even with damaged data.
+func (b *recovery) ownClusterHasQuorum(view *barrier.View) bool {
+	disks := []Survivor{{Past: b.position}}
+	for i := range view.Peers {
+		p := &view.Peers[i]
+		if s, reported := b.reports[p.Member.ID]; reported && s.Past.ClusterID == b.position.ClusterID {
+			s.Past.Damaged = s.Past.Damaged && !p.HiddenEtcd
+			disks = append(disks, s)
+		}
+	}
+	r, newest := Summarize(disks)
+	return newest != nil && r.CanRestart()
 }
 
 // survey passes the summary to OnSurvey.
@@ -248,7 +269,7 @@ func (b *recovery) download(ctx context.Context, peers restore.Peers, from *Surv
 	return source
 }
 
-// timedOut is the error if not all members have reported their data in time.
+// timedOut is the error if the time has ended before the choice.
 func (b *recovery) timedOut(ctx context.Context, peers *restore.Peers) error {
 	survey, _ := b.survey(peers)
 	var missing []string
@@ -257,11 +278,15 @@ func (b *recovery) timedOut(ctx context.Context, peers *restore.Peers) error {
 			missing = append(missing, m.Unknown)
 		}
 	}
-	return &exit.Error{
+	e := &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonPeersDisagree, Msg: "not all members have reported their data",
 		Details: append(missing, context.Cause(ctx).Error()), Note: nothingChanged,
 		Hints: []string{"run the same command on all nodes at the same time"},
 	}
+	if len(missing) == 0 {
+		e.Msg = "all members have reported their data, but the run did not finish within --timeout"
+	}
+	return e
 }
 
 // noneElsewhere refuses if a member of the old cluster still runs that discovery no longer lists.

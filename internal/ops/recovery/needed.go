@@ -71,8 +71,9 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 
 // runOnceStopped runs the recovery as soon as no etcd of the lost cluster runs.
 func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.Result, error) {
+	damaged := checkLikeStart(state, r.EtcdVersion).Kind == seed.Broken
 	for {
-		if err := awaitStop(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID)); err != nil {
+		if err := awaitStop(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID), damaged); err != nil {
 			return nil, err
 		}
 		if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {
@@ -84,11 +85,11 @@ func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.R
 	}
 }
 
-// awaitStop waits until no etcd of the lost cluster runs. Meanwhile it reports this disk, so that members
-// that restart together see that they are a quorum.
-func awaitStop(ctx context.Context, node agent.Node, state *seed.State, lost types.ID) error {
-	running, err := askRunning(ctx, node, state, lost)
-	if running != "" && state.Kind == seed.Valid {
+// awaitStop waits until no etcd of the lost cluster runs. Meanwhile it reports an intact disk, so that
+// members that restart together see that they are a quorum.
+func awaitStop(ctx context.Context, node agent.Node, state *seed.State, lost types.ID, damaged bool) error {
+	running, err := askRunning(ctx, node, state, lost, damaged)
+	if running != "" && state.Kind == seed.Valid && !damaged {
 		if report, err := node.Announce(ctx, waitingReport(state)); err != nil {
 			node.Log.Warn("cannot report this disk to the other members while waiting", zap.Error(err))
 		} else {
@@ -102,7 +103,7 @@ func awaitStop(ctx context.Context, node agent.Node, state *seed.State, lost typ
 		if err = sleep.For(ctx, stopInterval); err != nil {
 			return err
 		}
-		running, err = askRunning(ctx, node, state, lost)
+		running, err = askRunning(ctx, node, state, lost, damaged)
 	}
 	return err
 }
@@ -119,8 +120,8 @@ func waitingReport(state *seed.State) barrier.Start {
 }
 
 // askRunning returns the name of a member whose etcd runs, or "". The error is a *SkippedError if that
-// etcd makes a recovery unnecessary. lost is 0 if the cluster is unknown.
-func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost types.ID) (name string, _ error) {
+// etcd makes a recovery unnecessary. lost is 0 if the cluster is unknown. damaged describes this disk.
+func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost types.ID, damaged bool) (name string, _ error) {
 	plan, voters := knownVoters(ctx, node, state)
 	if len(plan.Members) == 0 {
 		return "", nil
@@ -129,9 +130,9 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	if err != nil {
 		return "", err
 	}
-	// disks counts the voters that have data and are not running.
+	// disks counts the voters that have intact data and are not running.
 	disks := 0
-	if state.Self != nil && !state.Self.IsLearner {
+	if state.Self != nil && !state.Self.IsLearner && !damaged {
 		disks++
 	}
 	running := 0
@@ -153,10 +154,13 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	return name, nil
 }
 
-// reportsOwnDisk reports whether an etcdinit at a stored member's URL has the data of that very member.
+// reportsOwnDisk reports whether an etcdinit at a stored member's URL has intact data of that very member.
 func reportsOwnDisk(p *barrier.PeerView, cluster types.ID) bool {
 	position := p.Last.Answer.LogPosition
-	return p.Last.Kind == barrier.Agent && position != nil && position.ClusterID == cluster.String() && position.MemberID == p.Member.ID
+	if p.Last.Kind != barrier.Agent || position == nil || position.Damaged {
+		return false
+	}
+	return position.ClusterID == cluster.String() && position.MemberID == p.Member.ID
 }
 
 // knownVoters returns the voters to ask, and how many the cluster has. A member with data has stored

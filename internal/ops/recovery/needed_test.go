@@ -67,6 +67,7 @@ func ifNeeded(ctx context.Context, r Options) string {
 //	E  is empty, and runs the command          O  runs an etcd of another cluster
 //	B  has damaged data, and runs the command  -  is down
 //	N  has the data of another cluster, and runs the command
+//	L  has a log that has lost its end, which only a start finds, and runs the command
 func TestIfNeededTable(t *testing.T) {
 	t.Parallel()
 	const late = "skipped: not all members took part"
@@ -82,6 +83,9 @@ func TestIfNeededTable(t *testing.T) {
 		{"a member does not report", "DE-", late, late},
 		{"no data", "EEE", "surveyed", "skipped: no member has data"},
 		{"the quorum is lost", "DEE", "surveyed", "recovered"},
+		{"damaged disks make no quorum", "LLD", "surveyed", "recovered"},
+		{"a damaged disk does not help an etcd", "LR-", late, late},
+		{"nor does that of a waiting member", "DRL--", late, late},
 	} {
 		for _, confirmed := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, confirmed %t", tt.name, confirmed), func(t *testing.T) {
@@ -128,6 +132,12 @@ func arrange(t *testing.T, letters string) (running []*node, cluster types.ID) {
 		case 'B':
 			n.giveData(t)
 			must(t, os.WriteFile(filepath.Join(n.data, "member", "snap", "db"), []byte("damaged"), 0o600))
+		case 'L':
+			n.giveData(t)
+			n.loseEndOfLog(t)
+			past, err := seed.PastOf(n.state(t))
+			must(t, err)
+			must(t, os.Remove(seed.RebirthSnapshot(n.data, *past))) // A recovery from this disk fails.
 		case 'N':
 			spec := n.spec()
 			spec.Token = "another"
@@ -135,7 +145,7 @@ func arrange(t *testing.T, letters string) (running []*node, cluster types.ID) {
 			must(t, err)
 			must(t, plan.Apply(t.Context(), zap.NewNop()))
 		}
-		if strings.ContainsRune("DEBN", rune(letters[i])) {
+		if strings.ContainsRune("DEBLN", rune(letters[i])) {
 			running = append(running, n)
 		}
 	}
@@ -254,6 +264,62 @@ func TestIfNeededWhenAFasterMemberStartsEtcd(t *testing.T) {
 			got := ifNeeded(ctx, r)
 			if waitedForEtcd {
 				got = waitsForEtcd
+			}
+			if !strings.HasPrefix(got, tt.want) {
+				t.Errorf("%q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+// m2 exchanges reports with m1 and starts etcd, and so does each other node in started. The last node is down.
+func TestDryRunHoldsBackNoQuorum(t *testing.T) {
+	t.Parallel()
+	const skipped, waits = "skipped: enough members have their data", "waits"
+	for _, tt := range []struct {
+		name, nodes, want string
+		started           []int
+		moved             bool // m1's data has other peer URLs than discovery
+	}{
+		{name: "two clusters", nodes: "DDDN-", started: []int{1, 2}, want: skipped},
+		{name: "two clusters, and one etcd has not started yet", nodes: "DDDN-", started: []int{1}, want: skipped},
+		{name: "other stored URLs", nodes: "DD-", started: []int{1}, moved: true, want: skipped},
+		{name: "an etcd runs on a damaged disk", nodes: "DL-", started: []int{1}, want: skipped},
+		{name: "another cluster's disk makes no quorum", nodes: "DDNE-", started: []int{1}, want: waits},
+		{name: "this disk is damaged", nodes: "LD-", started: []int{1}, want: waits},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			nodes, cluster := arrange(t, tt.nodes)
+			if tt.moved {
+				nodes[0].storeOtherURLs(t)
+			}
+			reports := map[int]*barrier.Barrier{}
+			for i := 1; i < len(nodes); i++ {
+				reports[i] = nodes[i].report(t, 0)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			r := Options{Node: nodes[0].config(t, labTime)}
+			rounds := 0
+			r.Node.OnWait = func(progress.Wait) {
+				rounds++
+				switch rounds {
+				case 1:
+					for _, report := range reports {
+						ask(ctx, report, nodes[0].name)
+					}
+					for _, i := range tt.started {
+						must(t, reports[i].Close())
+						nodes[i].serveEtcd(t, cluster)
+					}
+				case 4:
+					cancel()
+				}
+			}
+			got := ifNeeded(ctx, r)
+			if ctx.Err() != nil {
+				got = waits
 			}
 			if !strings.HasPrefix(got, tt.want) {
 				t.Errorf("%q, want %q", got, tt.want)

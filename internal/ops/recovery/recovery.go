@@ -215,10 +215,13 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 			Hints: []string{"check --old-cluster; --dry-run on all nodes shows the cluster on each disk"},
 		}
 	}
-	// Other findings do not keep a recovery from using the data, but this database lacks keys.
-	if checked, err := seed.Check(state, seed.CheckOptions{}); err == nil && checked.NotInstalled != "" {
+	// Other damage does not keep a recovery from using the log, but this database lacks keys.
+	checked := checkLikeStart(state, b.EtcdVersion)
+	if checked.NotInstalled != "" {
 		return diagnosis.CheckIntact(checked)
 	}
+	b.position.Damaged = checked.Kind == seed.Broken
+	b.position.LogLost = checked.LogLost
 	b.here, err = seed.PastOf(state)
 	if err != nil {
 		return err
@@ -237,6 +240,15 @@ func (b *recovery) readPast(state *seed.State) (err error) {
 		b.position.Voters = append(b.position.Voters, m.ID.String())
 	}
 	return err
+}
+
+// checkLikeStart returns the state with the damage that a start finds. A check that fails proves no damage.
+func checkLikeStart(state *seed.State, etcdVersion string) *seed.State {
+	checked, err := seed.Check(state, seed.CheckOptions{EtcdVersion: etcdVersion})
+	if err != nil {
+		return state
+	}
+	return checked
 }
 
 // Finish replaces the old data by the released seed.

@@ -356,6 +356,17 @@ func TestCanRestart(t *testing.T) {
 	}
 }
 
+// The last report has arrived in the round that the timeout has cut off.
+func TestTimeoutAfterTheLastReport(t *testing.T) {
+	t.Parallel()
+	b := &recovery{Options: Options{OnSurvey: func(Survey) {}}, reports: map[string]Survivor{"2": {Name: "m2"}}}
+	peers := restore.Peers{Plan: &seed.Plan{}, View: barrier.View{Peers: []barrier.PeerView{{Member: barrier.Member{ID: "2"}}}}}
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	_, err := b.Choose(ctx, peers)
+	clustertest.WantRefusal(t, err, exit.Disagree, "peers-disagree", "all members have reported their data, but")
+}
+
 // TestV2KeysOnDisk checks that a dry run finds v2 keys although the configuration lacks enable-v2.
 func TestV2KeysOnDisk(t *testing.T) {
 	t.Parallel()

@@ -28,10 +28,15 @@ type Survey struct {
 	// Moved names the voters whose disks are here, but whose peer URLs have changed. The old cluster
 	// cannot reach them. Only a node that has data knows the old URLs.
 	Moved []string `json:"moved,omitempty"`
+	// Damaged names the voters whose disks are here, but on which a start is refused as damaged.
+	// They are not in Moved.
+	Damaged []string `json:"damaged,omitempty"`
 }
 
 // CanRestart reports whether the old cluster regains its quorum if etcd is simply started.
-func (r *Survey) CanRestart() bool { return r.Found-len(r.Moved) >= etcdclient.Quorum(r.Voters) }
+func (r *Survey) CanRestart() bool {
+	return r.Found-len(r.Damaged)-len(r.Moved) >= etcdclient.Quorum(r.Voters)
+}
 
 // Disk describes the data of one member.
 type Disk struct {
@@ -40,6 +45,7 @@ type Disk struct {
 	Term      uint64 `json:"term,omitempty"`
 	Index     uint64 `json:"index,omitempty"`
 	Learner   bool   `json:"learner,omitempty"`
+	Damaged   bool   `json:"damaged,omitempty"`
 	Unknown   string `json:"unknown,omitempty"` // why that is unknown
 }
 
@@ -71,17 +77,16 @@ func HasNewer(view *barrier.View, of types.ID, chosen seed.Past) bool {
 // if the disks hold no cluster or several.
 func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	clusters := map[string]bool{}
-	present := map[string]bool{}
 	for i := range all {
 		s := &all[i]
 		r.Members = append(r.Members, Disk{
 			Name: s.Name, ClusterID: s.Past.ClusterID, Term: s.Past.Term, Index: s.Past.Index, Learner: s.Past.Learner,
+			Damaged: s.Past.Damaged,
 		})
 		if s.Past.ClusterID == "" {
 			continue
 		}
 		clusters[s.Past.ClusterID] = true
-		present[s.Past.MemberID] = true // a copy of a disk does not count twice
 		if newest == nil || s.newer(newest) {
 			newest = s
 		}
@@ -91,19 +96,29 @@ func Summarize(all []Survivor) (r Survey, newest *Survivor) {
 	}
 	r.Newest = newest.Name
 	r.Voters = len(newest.Past.Voters)
-	for _, id := range newest.Past.Voters { // the disk of a removed member does not count
-		if present[id] {
-			r.Found++
+	wholeLogs := 0
+	for _, id := range newest.Past.Voters { // A removed member's disk does not count, and a copy does not count twice.
+		copies := slices.DeleteFunc(slices.Clone(all), func(s Survivor) bool { return s.Past.MemberID != id })
+		if len(copies) == 0 {
+			continue
+		}
+		r.Found++
+		if !slices.ContainsFunc(copies, func(s Survivor) bool { return !s.Past.Damaged }) {
+			r.Damaged = append(r.Damaged, copies[0].Name)
+		}
+		if slices.ContainsFunc(copies, func(s Survivor) bool { return !s.Past.LogLost }) {
+			wholeLogs++
 		}
 	}
-	r.Whole = r.Found > r.Voters-etcdclient.Quorum(r.Voters) // every quorum has one of these disks
+	slices.Sort(r.Damaged)
+	r.Whole = wholeLogs > r.Voters-etcdclient.Quorum(r.Voters) // every quorum has one of these logs
 	return r, newest
 }
 
-// moved returns the names of the voters that have a disk, but not at their stored peer URLs.
+// moved returns the names of the voters that have an intact disk, but not at their stored peer URLs.
 func moved(all []Survivor, voters []string, stored, discovered []seed.Member) (names []string) {
 	for _, old := range stored {
-		hasDisk := func(s Survivor) bool { return s.Past.MemberID == old.ID.String() }
+		hasDisk := func(s Survivor) bool { return s.Past.MemberID == old.ID.String() && !s.Past.Damaged }
 		inPlace := func(s Survivor) bool {
 			return hasDisk(s) && slices.ContainsFunc(discovered, func(m seed.Member) bool {
 				return m.Name == s.Name && hosturl.Same(m.PeerURLs, old.PeerURLs)
@@ -120,8 +135,8 @@ func moved(all []Survivor, voters []string, stored, discovered []seed.Member) (n
 // votes reports whether the member is a voter of the lost cluster: no learner, and not removed.
 func (s *Survivor) votes() bool { return slices.Contains(s.Past.Voters, s.Past.MemberID) }
 
-// newer is raft's order. If two are equal, all nodes choose the same one: a voter, if there is
-// one.
+// newer is raft's order. If two are equal, all nodes choose the same one. They prefer a voter, and
+// then an intact disk.
 func (s *Survivor) newer(than *Survivor) bool {
 	x := seed.Past{Term: s.Past.Term, Index: s.Past.Index}
 	y := seed.Past{Term: than.Past.Term, Index: than.Past.Index}
@@ -131,32 +146,66 @@ func (s *Survivor) newer(than *Survivor) bool {
 	if s.votes() != than.votes() {
 		return s.votes()
 	}
+	if s.Past.Damaged != than.Past.Damaged {
+		return than.Past.Damaged
+	}
 	return s.Name < than.Name
+}
+
+// newestDisk needs a survey that has a newest disk.
+func (r *Survey) newestDisk() *Disk {
+	return &r.Members[slices.IndexFunc(r.Members, func(m Disk) bool { return m.Name == r.Newest })]
 }
 
 // Confirmation returns the values of --old-cluster and --at-least for a survey that has a newest disk.
 func (r *Survey) Confirmation() (clusterID, atLeast string) {
-	newest := &r.Members[slices.IndexFunc(r.Members, func(m Disk) bool { return m.Name == r.Newest })]
+	newest := r.newestDisk()
 	return newest.ClusterID, fmt.Sprintf("%d/%d", newest.Term, newest.Index)
 }
 
 // Verdict says whether a recovery is needed, and whether it can lose writes.
 func (r *Survey) Verdict() string {
+	if r.Newest == "" {
+		return "there is no single cluster to continue from"
+	}
+	lines := []string{r.lossMessage()}
+	if len(r.Damaged) > 0 {
+		lines = append(lines, "etcd cannot start on the members with damaged data: "+strings.Join(r.Damaged, ", "))
+	}
+	if r.CanRestart() {
+		if r.Found < r.Voters {
+			lines = append(lines, "if the peer URLs have changed, follow the output of a node that has data")
+		}
+		return strings.Join(lines, "\n")
+	}
+	if r.newestDisk().Damaged {
+		lines = append(lines, "the newest data is damaged: if the recovery refuses it too, the writes that only it has are lost")
+	}
+	if r.Found-len(r.Damaged) >= etcdclient.Quorum(r.Voters) {
+		lines = append(lines, "these members have new peer URLs: "+strings.Join(r.Moved, ", "),
+			"if the old URLs still lead to these nodes, start etcd there instead of a recovery")
+	}
+	return strings.Join(lines, "\n")
+}
+
+// lossMessage counts the disks, and says whether they have all acknowledged writes.
+func (r *Survey) lossMessage() string {
 	disks := fmt.Sprintf("%d of the cluster's %d voters have their disks", r.Found, r.Voters)
 	switch {
-	case r.Newest == "":
-		return "there is no single cluster to continue from"
 	case r.CanRestart():
+		intact := r.Found - len(r.Damaged)
+		if len(r.Damaged) > 0 {
+			disks = fmt.Sprintf("%d of the cluster's %d voters have intact disks", intact, r.Voters)
+		}
 		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
-		if r.Found < r.Voters {
-			text += " (then replace the lost members)\nif the peer URLs have changed, follow the output of a node that has data"
+		if intact < r.Voters {
+			text += " (then replace the lost members)"
 		}
 		return text
-	case r.Whole && len(r.Moved) > 0:
-		return disks + ": no acknowledged write is lost\n" +
-			"the old cluster cannot regain its quorum, because these members have new peer URLs: " + strings.Join(r.Moved, ", ")
 	case r.Whole:
 		return disks + ": no acknowledged write is lost"
+	case len(r.Damaged) > 0:
+		return disks + ": writes that only lost or damaged disks had acknowledged are lost, and it is impossible to know whether there are any"
 	}
 	return fmt.Sprintf("%s: writes that only the other %d had acknowledged are lost, and it is impossible to know whether there are any",
 		disks, r.Voters-r.Found)

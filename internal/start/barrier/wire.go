@@ -95,6 +95,10 @@ type LogPosition struct {
 	// knows them.
 	Learner bool     `json:"learner,omitempty"`
 	Voters  []string `json:"voters,omitempty"`
+	// Damaged is set if a start refuses the data as damaged. LogLost is also set if the log may lack
+	// entries that the member had acknowledged.
+	Damaged bool `json:"damaged,omitempty"`
+	LogLost bool `json:"logLost,omitempty"`
 }
 
 func (p *LogPosition) check() error {

@@ -71,7 +71,8 @@ func (f *Facts) adviseNewData(e *exit.Error) {
 		e.Hints = []string{"if there is no quorum without this member, start it once with --restart-check=off (ETCDINIT_RESTART_CHECK=off)"}
 	}
 	const othersRun = "if a quorum of the other members is running"
-	const noQuorum = "if no quorum of members has intact data, use rescue --rebirth or --restore-snapshot"
+	const noQuorum = "if no quorum of members has intact data, use rescue --rebirth or --restore-snapshot; " +
+		"move this data aside only if rescue refuses it too, because writes may then be lost"
 	e.Commands = fixcmd.MoveAside(s, s.WALDir, "damaged")
 	switch start := f.Commands.Enter(f.Commands.Replace); {
 	case f.onlyMember(): // an empty disk would start a new, empty cluster
