@@ -34,7 +34,7 @@ func (a *app) promoteCommand() command {
 		name:  "promote",
 		usage: "make this node's learner a voter as soon as that is safe (while etcd runs)",
 		description: `A node that joins a running cluster is a learner at first: it does not vote. This
-command makes it a voter as soon as it has all data, most voters are reachable, the
+command makes it a voter as soon as it has all data, most voters are healthy, the
 cluster has no alarm, and its keys have the same hash as the voters' keys. It does
 nothing if the member already votes, so you can run it after every start on every
 node. Only a learner needs a login. The discovery flags of init are ignored.

@@ -132,7 +132,7 @@ func OpenContext(ctx context.Context, endpoints []string, access Access) (*Clien
 		Context: life, Endpoints: endpoints, DialKeepAliveTime: pingTime, DialKeepAliveTimeout: pongTime, Logger: zap.NewNop(),
 		DialTimeout: CallTime, // the library uses it only for the login
 		Username:    access.User, Password: access.Password,
-		DialOptions: append(access.grpcOptions(secure, plain), grpc.WithChainUnaryInterceptor(authInterceptor)),
+		DialOptions: append(access.grpcOptions(secure, plain), grpc.WithChainUnaryInterceptor(authInterceptor, loginFailover(endpoints))),
 	})
 	if !stop() {
 		if err == nil {
@@ -199,7 +199,9 @@ func (c *Client) only(ctx context.Context, endpoint string) (clientv3.Maintenanc
 func (c *Client) List(ctx context.Context) (List, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
-	resp, err := c.v3.MemberList(ctx)
+	resp, err := withFailover(ctx, c.endpoints, readFailover, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return c.v3.MemberList(ctx)
+	})
 	if err != nil {
 		return List{}, explained(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
 	}
@@ -210,7 +212,9 @@ func (c *Client) List(ctx context.Context) (List, error) {
 func (c *Client) LocalList(ctx context.Context) (List, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
-	resp, err := c.v3.MemberList(ctx, clientv3.WithSerializable())
+	resp, err := withFailover(ctx, c.endpoints, readFailover, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return c.v3.MemberList(ctx, clientv3.WithSerializable()) // a stuck member waits for the entry of a new login
+	})
 	if err != nil {
 		return List{}, explainedQuickly(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
 	}
@@ -265,7 +269,9 @@ func (c *Client) MayChange(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	request := &etcdserverpb.HashKVRequest{Revision: math.MaxInt64}
-	_, err := etcdserverpb.NewMaintenanceClient(c.v3.ActiveConnection()).HashKV(ctx, request, grpc.WaitForReady(true))
+	_, err := withFailover(ctx, c.endpoints, readFailover, func(ctx context.Context) (*etcdserverpb.HashKVResponse, error) {
+		return etcdserverpb.NewMaintenanceClient(c.v3.ActiveConnection()).HashKV(ctx, request, grpc.WaitForReady(true))
+	})
 	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev) {
 		return nil
 	}
@@ -323,7 +329,9 @@ func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error 
 func (c *Client) Touch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
-	_, err := c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
+	_, err := withFailover(ctx, c.endpoints, writeFailover, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+		return c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
+	})
 	return failure(c.at("write an empty transaction"), err)
 }
 

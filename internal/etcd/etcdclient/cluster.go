@@ -23,8 +23,8 @@ type Cluster interface {
 	Promote(ctx context.Context, id types.ID, leader Member) error
 	Touch(ctx context.Context) error
 
+	HealthAsker
 	Status(ctx context.Context, endpoint string) (Status, error)
-	StatusOf(ctx context.Context, m Member) (Status, error)
 	Peers(ctx context.Context, endpoint string) (map[types.ID]Contact, error)
 	ServesV2(ctx context.Context, endpoint string) (bool, error)
 	HasV2Keys(ctx context.Context, endpoint string) (bool, error)
@@ -87,7 +87,7 @@ func ChangeContext(ctx context.Context, unanswered int) (context.Context, contex
 	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 3), CallTime))
 }
 
-// MaxLag is how many entries a healthy member may be behind the leader.
+// MaxLag is how many entries a learner may be behind the leader when it is promoted.
 const MaxLag = 500
 
 // Quorum is the smallest majority of the given number of voters.

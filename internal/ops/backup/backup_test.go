@@ -45,21 +45,24 @@ type member struct {
 	list     etcdclient.List
 	status   etcdclient.Status
 	err      error                           // of every request
-	listErr  error                           // of linearizable requests
+	readErr  error                           // of linearizable requests
 	stream   func(context.Context) io.Reader // nil: snapshot
 	snapshot []byte
-	applies  uint64 // entries that it applies between two status requests
-	writes   int64  // revisions that it adds between them
+	pending  int64 // revisions that it applies while a read waits
+	writes   int64 // revisions that it adds between two status requests
 }
 
 func (m *member) LocalList(context.Context) (etcdclient.List, error) { return m.list, m.err }
-func (m *member) List(context.Context) (etcdclient.List, error)      { return m.list, m.listErr }
 func (*member) Close() error                                         { return nil }
 
 func (m *member) Status(context.Context, string) (etcdclient.Status, error) {
-	m.status.Applied += m.applies
 	m.status.Revision += m.writes
 	return m.status, m.err
+}
+
+func (m *member) StartRead(context.Context, etcdclient.Status) func() error {
+	m.status.Revision += m.pending
+	return func() error { return m.readErr }
 }
 
 func (m *member) Snapshot(ctx context.Context) (io.ReadCloser, error) {
@@ -88,7 +91,8 @@ func newWorld(t *testing.T) *world {
 	}
 	for _, m := range list.Members {
 		w.members[m.Name] = &member{
-			list: list, status: etcdclient.Status{MemberID: m.ID, Leader: 1, Committed: 900, Applied: 900, Revision: 70}, snapshot: w.snapshot,
+			list: list, snapshot: w.snapshot,
+			status: etcdclient.Status{ClusterID: clusterID, MemberID: m.ID, Leader: 1, Committed: 900, Applied: 900, Revision: 70},
 		}
 	}
 	w.a, w.b, w.c = w.members["a"], w.members["b"], w.members["c"]
@@ -195,17 +199,17 @@ func TestSource(t *testing.T) {
 	}{
 		{"a follower", func(*world) {}, "b"},
 		{"the follower that applied most", func(w *world) { w.c.status.Applied++ }, "c"},
-		{"a follower that catches up", func(w *world) { w.c.err, w.b.status.Applied, w.b.applies = down, 0, 100 }, "b"},
-		{"no follower that stays behind", func(w *world) { w.b.status.Applied, w.c.status.Applied = 899, 5 }, "a"},
+		{"a follower that catches up", func(w *world) { w.c.err, w.b.status.Revision, w.b.pending = down, 30, 40 }, "b"},
+		{"no follower that is stuck", func(w *world) { w.b.readErr, w.c.readErr = etcdclient.ErrStuck, etcdclient.ErrStuck }, "a"},
 		{"no follower that has lost keys", func(w *world) { w.b.status.Revision = 69 }, "c"},
 		{"no follower whose new writes hide lost keys", func(w *world) { w.b.status.Revision, w.b.writes = 1, 10 }, "c"},
 		{"not the revision of a corrupt member", func(w *world) { alarm(etcdclient.Corrupt, 3)(w); w.c.status.Revision++ }, "b"},
 		{"no follower that is down", func(w *world) { w.b.err = down }, "c"},
-		{"no follower that is cut off", func(w *world) { w.b.listErr = down }, "c"},
+		{"no follower that is cut off", func(w *world) { w.b.readErr = down }, "c"},
 		{"no follower without a leader", func(w *world) { w.b.status.Leader = 0 }, "c"},
 		{"no learner", func(w *world) { w.b.status.IsLearner, w.c.err = true, down }, "a"},
 		{"no stranger", func(w *world) { w.b.status.MemberID, w.b.status.Committed = 9, 5000 }, "c"},
-		{"no member of another cluster with the same ID", func(w *world) { w.b.list.ClusterID++ }, "c"},
+		{"no member of another cluster with the same ID", func(w *world) { w.b.status.ClusterID++ }, "c"},
 		{"no corrupt follower", alarm(etcdclient.Corrupt, 2), "c"},
 		{"a full follower", alarm(etcdclient.NoSpace, 2), "b"},
 		{"through a tunnel", func(w *world) {
@@ -216,6 +220,7 @@ func TestSource(t *testing.T) {
 		{"unknown who is corrupt", alarm(etcdclient.Corrupt, 0), "CORRUPT alarm"},
 		{"no quorum", func(w *world) { w.a.status.Leader, w.b.err, w.c.err = 0, down, down }, "it has no leader"},
 		{"only a member without a leader has all keys", func(w *world) { w.c.status.Leader, w.c.status.Revision = 0, 71 }, "at revision 70"},
+		{"only a stuck member", func(w *world) { w.a.readErr, w.b.err, w.c.err = etcdclient.ErrStuck, down, down }, "answers no linearizable read"},
 		{"no answer", func(w *world) { w.a.err = down }, "cannot ask"},
 	} {
 		inBubble(t, tt.name, func(t *testing.T, w *world) {

@@ -154,7 +154,7 @@ func (h *history) save(c *simulated) {
 	}
 	etcd := &member{
 		list:   etcdclient.List{ClusterID: c.id, Members: []etcdclient.Member{{ID: 1, Name: "a", ClientURLs: []string{"a"}}}},
-		status: etcdclient.Status{MemberID: 1, Leader: 1, Revision: c.revision}, snapshot: h.database,
+		status: etcdclient.Status{ClusterID: c.id, MemberID: 1, Leader: 1, Revision: c.revision}, snapshot: h.database,
 	}
 	cluster := Cluster{Endpoints: []string{"a"}, Connect: func([]string) (etcdclient.Cluster, error) { return etcd, nil }}
 	result, err := Save(h.t.Context(), Options{

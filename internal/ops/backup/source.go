@@ -18,13 +18,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/retry"
 )
 
-const (
-	// retryPause is the wait before the cluster is asked again for a member to read from.
-	retryPause = time.Second
-	// catchUpTime is how long a member may take to apply what was committed when it was chosen.
-	catchUpTime = 2 * time.Second
-	catchUpPoll = 20 * time.Millisecond
-)
+// retryPause is the wait before the cluster is asked again for a member to read from.
+const retryPause = time.Second
 
 var errNoLeader = errors.New("it has no leader")
 
@@ -96,14 +91,14 @@ func (r *run) choose(ctx context.Context, cluster Cluster) (chosen *source, reje
 		return nil, nil, err
 	}
 	sources := survey(ctx, cluster, list)
-	committed, revision := latest(ctx, sources)
+	revision := latest(ctx, sources)
 	slices.SortStableFunc(sources, func(a, b *source) int {
 		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(b.status.Applied, a.status.Applied))
 	})
 	for _, s := range sources {
 		s.err = cmp.Or(r.damaged[s.member.ID], s.err)
 		if chosen == nil && s.err == nil {
-			s.err = s.catchUp(ctx, committed, revision)
+			s.err = s.catchUp(ctx, revision)
 			if s.err == nil {
 				chosen = s
 				continue
@@ -141,9 +136,9 @@ func (r *run) checkDamaged(list etcdclient.List) error {
 	}
 }
 
-// latest returns the highest committed index and the highest revision of the healthy members. It asks
-// them again, because the survey may have waited for another member while writes went on.
-func latest(ctx context.Context, sources []*source) (committed uint64, revision int64) {
+// latest returns the highest revision of the members. It asks them again, because the survey
+// may have waited for another member while writes went on.
+func latest(ctx context.Context, sources []*source) (revision int64) {
 	var asking sync.WaitGroup
 	for _, s := range sources {
 		if s.err == nil {
@@ -156,15 +151,12 @@ func latest(ctx context.Context, sources []*source) (committed uint64, revision 
 	}
 	asking.Wait()
 	for _, s := range sources {
-		if s.err == nil {
-			committed = max(committed, s.status.Committed)
-		}
 		if s.err == nil || errors.Is(s.err, errNoLeader) {
 			// A member without a leader counts too, because it has applied only committed entries.
 			revision = max(revision, s.status.Revision)
 		}
 	}
-	return committed, revision
+	return revision
 }
 
 // rank orders the sources: followers, the leader, and then members whose stream has failed.
@@ -248,38 +240,44 @@ func unhealthy(status etcdclient.Status) error {
 
 // catchUp waits until the member has applied every write that was acknowledged before the run,
 // and leaves its latest status in s.
-func (s *source) catchUp(ctx context.Context, committed uint64, revision int64) error {
-	// From etcd 3.5 on this is a linearizable read, so it also fails on a member that is cut off
-	// and has not noticed yet.
-	list, err := s.client.List(ctx)
+func (s *source) catchUp(ctx context.Context, revision int64) error {
+	h := etcdclient.CheckHealth(ctx, s, []etcdclient.Member{s.member})[0]
+	if h.Err != nil {
+		return h.Err
+	}
+	if !h.Healthy() {
+		return errors.New("it " + h.Problem())
+	}
+	status, err := s.StatusOf(ctx, s.member) // Only a status from after the read has the revision that it waited for.
 	if err != nil {
 		return err
 	}
-	if list.ClusterID != s.clusterID {
-		return fmt.Errorf("the etcd at %s is in cluster %s, not %s", s.endpoint, list.ClusterID, s.clusterID)
+	s.status = status
+	if err := unhealthy(status); err != nil {
+		return err
 	}
-	for deadline := time.Now().Add(catchUpTime); ; {
-		// etcd reads the revision before the index, so only the next status has the revision of that index.
-		applied := s.status.Applied >= committed
-		s.status, err = s.client.Status(ctx, s.endpoint)
-		if err != nil {
-			return err
-		}
-		if s.status.MemberID != s.member.ID {
-			return fmt.Errorf("another member answers at %s now", s.endpoint)
-		}
-		switch err = unhealthy(s.status); {
-		case err != nil:
-			return err
-		case s.status.Applied < committed:
-			if time.Now().After(deadline) || sleep.For(ctx, catchUpPoll) != nil {
-				return fmt.Errorf("it is %d entries behind", committed-s.status.Applied)
-			}
-		case s.status.Revision >= revision:
-			return nil
-		case applied: // more time would only let new writes hide the gap
-			s.lacksKeys = true
-			return fmt.Errorf("it has applied every entry, but is at revision %d, and another member at %d", s.status.Revision, revision)
-		}
+	if status.Revision < revision {
+		s.lacksKeys = true
+		return fmt.Errorf("it has applied every entry, but is at revision %d, and another member at %d", status.Revision, revision)
 	}
+	return nil
+}
+
+// StatusOf implements etcdclient.HealthAsker. It asks only at the endpoint that the snapshot would come from.
+func (s *source) StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
+	status, err := s.client.Status(ctx, s.endpoint)
+	switch {
+	case err != nil:
+		return status, err
+	case status.ClusterID != s.clusterID:
+		return status, fmt.Errorf("the etcd at %s is in cluster %s, not %s", s.endpoint, status.ClusterID, s.clusterID)
+	case status.MemberID != m.ID:
+		return status, fmt.Errorf("another member answers at %s now", s.endpoint)
+	}
+	return status, nil
+}
+
+// StartRead implements etcdclient.HealthAsker.
+func (s *source) StartRead(ctx context.Context, of etcdclient.Status) (wait func() error) {
+	return s.client.StartRead(ctx, of)
 }

@@ -31,8 +31,8 @@ const (
 
 // Cluster has the requests that a run needs. *etcdclient.Client implements it.
 type Cluster interface {
+	etcdclient.HealthAsker
 	List(ctx context.Context) (etcdclient.List, error)
-	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
 	Quota(ctx context.Context, endpoint string) (int64, error)
 	ActivityOf(ctx context.Context, m etcdclient.Member) (etcdclient.Activity, error)
 	MayChange(ctx context.Context) error

@@ -119,6 +119,10 @@ func (c *model) StatusOf(_ context.Context, of etcdclient.Member) (etcdclient.St
 	}, nil
 }
 
+func (*model) StartRead(context.Context, etcdclient.Status) func() error {
+	return func() error { return nil }
+}
+
 func (c *model) ActivityOf(_ context.Context, of etcdclient.Member) (etcdclient.Activity, error) {
 	if m := c.members[of.ID-1]; !m.noMetrics {
 		return m.activity, nil

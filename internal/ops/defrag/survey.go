@@ -3,7 +3,6 @@ package defrag
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,44 +10,36 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// member is a member with its answer to a status request.
+// member is a member with the result of its health check.
 type member struct {
 	etcdclient.Member
 	status etcdclient.Status
 	err    error
+	stuck  bool
 	// leftOut marks an unhealthy voter that the run does not wait for.
 	leftOut bool
 }
 
 func (m member) name() string { return cmp.Or(m.Name, m.ID.String()) }
 
-func (m member) leads() bool { return m.err == nil && m.status.Leader == m.ID }
+func (m member) health() etcdclient.Health {
+	return etcdclient.Health{Member: m.Member, Status: m.status, Err: m.err, Stuck: m.stuck}
+}
+
+func (m member) leads() bool { return m.health().Leads() }
 
 // free is how many bytes a defragmentation would release, by etcd's count.
 func (m member) free() int64 { return m.status.DBSize - m.status.DBSizeInUse }
-
-// behind reports that m has yet to apply too many of the entries that the leader has committed.
-func (m member) behind(leader member) bool {
-	return m.err == nil && m.status.Applied+etcdclient.MaxLag < leader.status.Committed
-}
 
 // survey has all members, sorted by ID.
 type survey []member
 
 func takeSurvey(ctx context.Context, cluster Cluster, list etcdclient.List) survey {
 	var s survey
-	for _, m := range list.Members {
-		status, err := cluster.StatusOf(ctx, m)
-		s = append(s, member{Member: m, status: status, err: err})
+	for _, h := range etcdclient.CheckHealth(ctx, cluster, list.Members) {
+		s = append(s, member{Member: h.Member, status: h.Status, err: h.Err, stuck: h.Stuck})
 	}
 	slices.SortFunc(s, func(x, y member) int { return cmp.Compare(x.ID, y.ID) })
-	// In a busy cluster, a member that was asked before the leader only seems to be behind.
-	leader := s.leader()
-	for i, m := range s {
-		if !m.leads() && m.behind(leader) {
-			s[i].status, s[i].err = cluster.StatusOf(ctx, m.Member)
-		}
-	}
 	return s
 }
 
@@ -123,20 +114,14 @@ func (s survey) problem(m member) string {
 	leader := s.leader()
 	otherAlarm := slices.IndexFunc(m.status.Alarms, func(a etcdclient.Alarm) bool { return a.Kind != etcdclient.NoSpace })
 	switch {
-	case !m.Started():
-		return "has never started"
-	case m.err != nil:
-		return etcdclient.CannotAsk(m.Member, m.err)
-	case m.status.Leader == 0:
-		return "has no leader"
+	case !m.health().Healthy():
+		return m.health().Problem()
 	case m.status.Leader != leader.ID:
 		return "follows member " + m.status.Leader.String() + ", which is not confirmed as the leader"
 	case otherAlarm >= 0:
 		return "reports the alarm " + string(m.status.Alarms[otherAlarm].Kind)
 	case len(m.status.Errors) > len(m.status.Alarms):
 		return "reports " + strings.Join(m.status.Errors, ", ")
-	case m.behind(leader):
-		return fmt.Sprintf("is %d entries behind the leader", leader.status.Committed-m.status.Applied)
 	}
 	return ""
 }

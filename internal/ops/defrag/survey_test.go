@@ -30,23 +30,32 @@ func TestHealth(t *testing.T) {
 		change func(survey)
 		want   string
 	}{
-		"healthy":         {func(survey) {}, ""},
-		"learner down":    {func(s survey) { s[3].err = errors.New("refused") }, ""},
-		"NOSPACE":         {func(s survey) { raise(s, etcdclient.NoSpace) }, ""},
-		"a little behind": {func(s survey) { s[1].status.Applied = 500 }, ""},
-		"behind":          {func(s survey) { s[1].status.Applied = 499 }, "501 entries behind"},
-		"leader behind":   {func(s survey) { s[0].status.Applied = 0 }, "1000 entries behind"},
-		"voter down":      {func(s survey) { s[1].err = errors.New("refused") }, "cannot ask http://b: refused"},
-		"no leader":       {func(s survey) { s[1].status.Leader = 0 }, "has no leader"},
-		"two leaders":     {func(s survey) { s[1].status.Leader = 2 }, "not confirmed"},
-		"CORRUPT":         {func(s survey) { raise(s, etcdclient.Corrupt) }, "alarm CORRUPT"},
-		"another error":   {func(s survey) { s[1].status.Errors = []string{"stopping"} }, "reports stopping"},
+		"healthy":       {func(survey) {}, ""},
+		"learner down":  {func(s survey) { s[3].err = errors.New("refused") }, ""},
+		"NOSPACE":       {func(s survey) { raise(s, etcdclient.NoSpace) }, ""},
+		"catching up":   {func(s survey) { s[1].status.Applied = 0 }, ""},
+		"stuck":         {func(s survey) { s[1].stuck = true }, "answers no linearizable read"},
+		"voter down":    {func(s survey) { s[1].err = errors.New("refused") }, "cannot ask http://b: refused"},
+		"no leader":     {func(s survey) { s[1].status.Leader = 0 }, "has no leader"},
+		"two leaders":   {func(s survey) { s[1].status.Leader = 2 }, "not confirmed"},
+		"CORRUPT":       {func(s survey) { raise(s, etcdclient.Corrupt) }, "alarm CORRUPT"},
+		"another error": {func(s survey) { s[1].status.Errors = []string{"stopping"} }, "reports stopping"},
 	} {
 		s := healthySurvey()
 		tt.change(s)
 		if err := s.unhealthy(); (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %q", name, err, tt.want)
 		}
+	}
+}
+
+func TestStuckLeaderIsNotBelieved(t *testing.T) {
+	s := healthySurvey()
+	s[0].stuck = true
+	s[1].status.Leader = 2
+	s[2].status.Leader = 2
+	if got := s.problems(); len(got) != 1 || s.leader().Name != "b" {
+		t.Errorf("the leader is %q and the problems are %q, want b and only that of a", s.leader().Name, got)
 	}
 }
 

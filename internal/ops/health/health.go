@@ -27,9 +27,9 @@ import (
 
 // Cluster has the requests that a check needs. *etcdclient.Client implements it.
 type Cluster interface {
+	etcdclient.HealthAsker
 	List(ctx context.Context) (etcdclient.List, error)
 	LocalList(ctx context.Context) (etcdclient.List, error)
-	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
 	Quota(ctx context.Context, endpoint string) (int64, error)
 	CertificateExpiry(ctx context.Context, url string) (time.Time, error)
 	Peers(ctx context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error)
@@ -69,24 +69,23 @@ type survey struct {
 
 // observation is what is known about one listed member. Zero values are unknown.
 type observation struct {
-	status                   etcdclient.Status
-	err                      error // of the status request
+	etcdclient.Health
 	quota                    int64
 	clientExpiry, peerExpiry time.Time
-	leaderConnected          bool // the leader reaches its peer port; only read if err is set
-	// other is the cluster that answers in the member's place. It is only read if err is set.
+	leaderConnected          bool // the leader reaches its peer port; only read if Err is set
+	// other is the cluster that answers in the member's place. It is only read if Err is set.
 	other etcdclient.List
 	// logEnd is the last entry in this host's data directory, if that belongs to the member.
 	// acknowledged is an entry that the member once had on its disk.
 	logEnd, acknowledged uint64
 }
 
-func (o observation) hasLeader() bool { return o.err == nil && o.status.Leader != 0 }
+func (o observation) hasLeader() bool { return o.Err == nil && o.Status.Leader != 0 }
 
 // runs reports that the member has answered at one of its ports. A restarted etcd answers only at its
 // peer port until it has reached a quorum.
 func (o observation) runs() bool {
-	return o.err == nil || (!o.peerExpiry.IsZero() && o.other.ClusterID == 0)
+	return o.Err == nil || (!o.peerExpiry.IsZero() && o.other.ClusterID == 0)
 }
 
 func (o observation) peerCertExpired(now time.Time) bool {
@@ -207,14 +206,13 @@ func mostPeersListen(ctx context.Context, o Options) bool {
 	return int(listening.Load()) >= etcdclient.Quorum(len(o.Peers))
 }
 
-// askMembers asks each listed member for its status and its details.
+// askMembers asks each listed member for its health and its details.
 func (s *survey) askMembers(ctx context.Context, cluster Cluster) {
 	leaderURL := ""
-	for _, m := range s.list.Members {
-		status, err := cluster.StatusOf(ctx, m)
-		s.seen[m.ID] = observation{status: status, err: err}
-		if err == nil && status.Leader == m.ID {
-			leaderURL = status.Endpoint
+	for _, h := range etcdclient.CheckHealth(ctx, cluster, s.list.Members) {
+		s.seen[h.Member.ID] = observation{Health: h}
+		if h.Leads() {
+			leaderURL = h.Status.Endpoint
 		}
 	}
 	for _, m := range s.list.Members {
@@ -247,15 +245,15 @@ func listMembers(ctx context.Context, cluster Cluster) (etcdclient.List, error) 
 func (s *survey) withDetails(ctx context.Context, cluster Cluster, m etcdclient.Member, leaderURL string) observation {
 	o := s.seen[m.ID]
 	// A member that is simply down is not asked again, because each request may take until its timeout.
-	if o.err != nil && (etcdclient.ReasonOf(o.err) != etcdclient.Unreachable || etcdclient.AdvertisesOnlyLoopback(m)) {
+	if o.Err != nil && (etcdclient.ReasonOf(o.Err) != etcdclient.Unreachable || etcdclient.AdvertisesOnlyLoopback(m)) {
 		o.other = s.OtherClusterAt(ctx, m, s.list.ClusterID)
 	}
 	o.peerExpiry = optional(cluster.CertificateExpiry(ctx, m.PeerURLs[0]))
-	if o.err == nil {
-		o.quota = optional(cluster.Quota(ctx, o.status.Endpoint))
+	if o.Err == nil {
+		o.quota = optional(cluster.Quota(ctx, o.Status.Endpoint))
 	}
-	if o.err == nil || denied(o.err) {
-		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, cmp.Or(o.status.Endpoint, m.ClientURLs[0])))
+	if o.Err == nil || denied(o.Err) {
+		o.clientExpiry = optional(cluster.CertificateExpiry(ctx, cmp.Or(o.Status.Endpoint, m.ClientURLs[0])))
 		return o
 	}
 	if leaderURL == "" {
@@ -309,7 +307,7 @@ func (s *survey) count(match func(etcdclient.Member, observation) bool) int {
 
 // answered counts the voters that have reported their status.
 func (s *survey) answered() int {
-	return s.count(func(_ etcdclient.Member, o observation) bool { return o.err == nil })
+	return s.count(func(_ etcdclient.Member, o observation) bool { return o.Err == nil })
 }
 
 // quorumRuns reports that enough voters run to elect a leader.
@@ -322,22 +320,22 @@ func (s *survey) quorumRuns() bool {
 // refuse this host's credentials could be a quorum by themselves.
 func (s *survey) noQuorum() bool {
 	return s.answered() > 0 && s.count(func(_ etcdclient.Member, o observation) bool { return o.hasLeader() }) == 0 &&
-		s.count(func(_ etcdclient.Member, o observation) bool { return denied(o.err) }) < etcdclient.Quorum(len(s.list.Voters()))
+		s.count(func(_ etcdclient.Member, o observation) bool { return denied(o.Err) }) < etcdclient.Quorum(len(s.list.Voters()))
 }
 
 // compared reports whether discovery gave a complete answer.
 func (s *survey) compared() bool { return s.DiscoveryErr == nil && len(s.Peers) > 0 }
 
-// reachable returns the client URLs for printed commands: those of the voters that answer.
+// reachable returns the client URLs for printed commands: those of the voters that answer requests.
 func (s *survey) reachable() []string {
 	var urls []string
 	for _, m := range s.list.Voters() {
 		switch o := s.seen[m.ID]; {
-		case o.err != nil:
-		case slices.Contains(m.ClientURLs, o.status.Endpoint):
+		case o.Err != nil, o.Stuck:
+		case slices.Contains(m.ClientURLs, o.Status.Endpoint):
 			urls = append(urls, m.ClientURLs...)
 		default:
-			urls = append(urls, o.status.Endpoint)
+			urls = append(urls, o.Status.Endpoint)
 		}
 	}
 	if len(urls) == 0 {

@@ -30,7 +30,8 @@ func healthySurvey() *survey {
 		m := etcdclient.Member{ID: id, Name: name, PeerURLs: []string{host + ":2380"}, ClientURLs: []string{host + ":2379"}}
 		s.Peers = append(s.Peers, discovery.Peer{Name: name, PeerURLs: m.PeerURLs})
 		s.list.Members = append(s.list.Members, m)
-		s.seen[id] = observation{status: etcdclient.Status{Endpoint: m.ClientURLs[0], MemberID: id, Leader: 0xa, Revision: 7}}
+		status := etcdclient.Status{Endpoint: m.ClientURLs[0], MemberID: id, Leader: 0xa, Revision: 7}
+		s.seen[id] = observation{Health: etcdclient.Health{Member: m, Status: status}}
 	}
 	return s
 }
@@ -58,17 +59,33 @@ func noUser() error {
 }
 
 func failing(names string, err error) change {
-	return observe(names, func(o *observation) { *o = observation{err: err} })
+	return observe(names, func(o *observation) { *o = observation{Health: etcdclient.Health{Member: o.Member, Err: err}} })
 }
 
 func alarm(kind etcdclient.AlarmKind) change {
 	return observe("abc", func(o *observation) {
-		o.status.Errors, o.status.Alarms = []string{"alarm"}, []etcdclient.Alarm{{Kind: kind, Member: 0xc}}
+		o.Status.Errors, o.Status.Alarms = []string{"alarm"}, []etcdclient.Alarm{{Kind: kind, Member: 0xc}}
 	})
 }
 
+func stuck(names string) change {
+	return observe(names, func(o *observation) { o.Stuck = true })
+}
+
 func leaderless(names string) change {
-	return observe(names, func(o *observation) { o.status.Leader, o.status.Errors = 0, []string{"no leader"} })
+	return observe(names, func(o *observation) { o.Status.Leader, o.Status.Errors = 0, []string{"no leader"} })
+}
+
+func TestRoleOfAStuckLeader(t *testing.T) {
+	t.Parallel()
+	for followed, want := range map[types.ID]string{0xa: "leader", 0xb: "voter"} {
+		s := healthySurvey()
+		stuck("a")(s)
+		observe("bc", func(o *observation) { o.Status.Leader = followed })(s)
+		if got := s.report().Members[0].Role; got != want {
+			t.Errorf("while the others follow %s, the role of a is %s, want %s", followed, got, want)
+		}
+	}
 }
 
 // TestReport checks the state of member c, the reason and the advice in each situation.
@@ -83,6 +100,7 @@ func TestReport(t *testing.T) {
 	secured := func(s *survey) { s.Peers[2].PeerURLs = []string{"https://c:2380"} }
 	partial := func(s *survey) { s.DiscoveryErr = errors.New("two peers") }
 	connected := observe("c", func(o *observation) { o.leaderConnected = true })
+	oldAlarm := observe("c", func(o *observation) { o.Status.Alarms = []etcdclient.Alarm{{Kind: etcdclient.NoSpace}} })
 	noList := func(err error) change { return func(s *survey) { s.list, s.listErr = etcdclient.List{}, err } }
 	peerCert := func(left time.Duration) change {
 		return observe("c", func(o *observation) { o.peerExpiry = healthySurvey().Now.Add(left) })
@@ -119,6 +137,10 @@ func TestReport(t *testing.T) {
 		{"learner, no configuration", []change{learner, func(s *survey) { s.Commands.Etcd.DataDir = "" }}, Learner, differ, "promote", "--data"},
 		{"unreachable learner", []change{learner, down}, LearnerUnreachable, differ, remove, "promote"},
 		{"unreachable", []change{down}, Unreachable, differ, "start etcd there", remove},
+		{"stuck", []change{stuck("c")}, Unhealthy, differ, "2 of 3 voters are healthy", "could not be asked"},
+		{"stuck with an old alarm", []change{stuck("c"), oldAlarm}, Unhealthy, differ, "check its disk", "NOSPACE"},
+		{"undiscovered beside a stuck voter", []change{undiscovered, stuck("b")}, Unknown, differ, "do not remove", remove},
+		{"read cut off", []change{observe("c", func(o *observation) { o.Err = refused() })}, NotAsked, differ, "cannot ask", "start etcd"},
 		{"separate cluster", []change{down, displacedBy("http://c:2380")}, OtherCluster, differ, "started a separate cluster bad", remove},
 		{"address reused", []change{down, displacedBy("http://x:2380")}, OtherCluster, differ, remove, "separate"},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
@@ -141,7 +163,7 @@ func TestReport(t *testing.T) {
 		{"no space", []change{alarm(etcdclient.NoSpace)}, Unhealthy, "alarm", "etcdinit defrag --compact --endpoints=", "problem with"},
 		{"no space and a member down", []change{alarm(etcdclient.NoSpace), down}, Unreachable, differ, "defrag --compact", "3 of 3"},
 		{"corrupt", []change{alarm(etcdclient.Corrupt)}, Unhealthy, "alarm", "stop c ", "compact"},
-		{"nearly full", []change{observe("c", func(o *observation) { o.quota, o.status.DBSize = 1000, 850 })}, Same, "", "85%", "disarm"},
+		{"nearly full", []change{observe("c", func(o *observation) { o.quota, o.Status.DBSize = 1000, 850 })}, Same, "", "85%", "disarm"},
 		{"certificate expires", []change{peerCert(time.Hour)}, Same, "", "peer port certificate of c expires", "expired"},
 		{"certificate expired", []change{peerCert(-time.Hour), leaderless("c")}, Unhealthy, differ, "has expired", "firewall"},
 	} {

@@ -25,7 +25,7 @@ type Report struct {
 	// DiscoveryError and ClusterError tell why one of the two is unknown.
 	DiscoveryError string `json:"recordsError,omitempty"`
 	ClusterError   string `json:"clusterError,omitempty"`
-	// Healthy is how many of the Voters answer with a leader and without an alarm.
+	// Healthy is how many of the Voters name a leader, answer a linearizable read and report no alarm.
 	Healthy int `json:"healthy"`
 	Voters  int `json:"voters"`
 	// Alarms has one entry for each kind of active alarm.
@@ -47,7 +47,7 @@ type Finding struct {
 func (s *survey) report() *Report {
 	r := &Report{
 		Members: s.rows(), Voters: len(s.list.Voters()), Alarms: s.alarms(), answered: s.answered(),
-		Healthy: s.count(func(_ etcdclient.Member, o observation) bool { return o.hasLeader() && len(o.status.Errors) == 0 }),
+		Healthy: s.count(func(_ etcdclient.Member, o observation) bool { return o.Healthy() && len(o.Status.Errors) == 0 }),
 	}
 	if s.DiscoveryErr != nil {
 		r.DiscoveryError = s.DiscoveryErr.Error()
@@ -187,7 +187,7 @@ func (s *survey) refusal() error {
 		return s.listErr
 	}
 	for _, m := range s.list.Voters() {
-		if err := s.seen[m.ID].err; denied(err) && s.answered() == 0 {
+		if err := s.seen[m.ID].Err; denied(err) && s.answered() == 0 {
 			return err
 		}
 	}
@@ -214,12 +214,12 @@ func (s *survey) quorumHints() []string {
 	}
 }
 
-// activeAlarms returns the alarms that any member reports.
+// activeAlarms returns the alarms that any member reports. A stuck one misses the end of an alarm.
 func (s *survey) activeAlarms() []etcdclient.Alarm {
 	var alarms []etcdclient.Alarm
 	for _, m := range s.list.Members {
-		for _, alarm := range s.seen[m.ID].status.Alarms {
-			if !slices.Contains(alarms, alarm) {
+		for _, alarm := range s.seen[m.ID].Status.Alarms {
+			if !s.seen[m.ID].Stuck && !slices.Contains(alarms, alarm) {
 				alarms = append(alarms, alarm)
 			}
 		}

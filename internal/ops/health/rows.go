@@ -145,7 +145,7 @@ func (s *survey) facts(m etcdclient.Member, name string) Row {
 	o := s.seen[m.ID]
 	row := Row{
 		Name: name, ID: m.ID.String(), PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Role: "voter",
-		Version: o.status.Version, DBSize: o.status.DBSize, DBQuota: o.quota, Applied: o.status.Applied,
+		Version: o.Status.Version, DBSize: o.Status.DBSize, DBQuota: o.quota, Applied: o.Status.Applied,
 		ClientCertExpires: o.clientExpiry, PeerCertExpires: o.peerExpiry,
 	}
 	if m.Name != name {
@@ -154,7 +154,7 @@ func (s *survey) facts(m etcdclient.Member, name string) Row {
 	switch {
 	case m.IsLearner:
 		row.Role = "learner"
-	case o.status.Leader == m.ID:
+	case o.Status.Leader == m.ID && (!o.Stuck || s.followed(m)):
 		row.Role = "leader"
 	}
 	for _, alarm := range s.activeAlarms() {
@@ -163,6 +163,11 @@ func (s *survey) facts(m etcdclient.Member, name string) Row {
 		}
 	}
 	return row
+}
+
+// followed reports whether a healthy voter names this member as its leader.
+func (s *survey) followed(leader etcdclient.Member) bool {
+	return s.count(func(_ etcdclient.Member, o observation) bool { return o.Healthy() && o.Status.Leader == leader.ID }) > 0
 }
 
 func (s *survey) removal(m etcdclient.Member) string {
@@ -180,26 +185,28 @@ func (s *survey) health(m etcdclient.Member, name string) Row {
 	case !m.Started():
 		return row.with(Unstarted, "it was added as a voter and counts for the quorum, but has never started",
 			"remove it, then start its node with --if-running=join:").run(s.removal(m))
-	case o.err != nil && o.other.ClusterID != 0:
+	case o.Err != nil && o.other.ClusterID != 0:
 		return s.displaced(m, row)
-	case o.err != nil:
+	case o.Err != nil:
 		return s.unanswered(m, row)
 	case m.IsLearner && s.Commands.Etcd.DataDir == "":
 		return row.with(Learner, "it is a learner and does not vote yet", "run etcdinit promote --wait with etcd's configuration on "+name)
 	case m.IsLearner:
 		row.On = name
 		return row.with(Learner, "it is a learner and does not vote yet", "run on "+name+":").run(s.Commands.Promote())
-	case o.status.Leader == 0 && o.peerCertExpired(s.Now):
+	case o.Status.Leader == 0 && o.peerCertExpired(s.Now):
 		return row.with(Unhealthy, "it has no leader, and its peer certificate has expired", renewHint)
-	case o.status.Leader == 0 && s.noQuorum():
+	case o.Status.Leader == 0 && s.noQuorum():
 		return row.with(Unhealthy, "it has no leader")
-	case o.status.Leader == 0:
+	case o.Status.Leader == 0:
 		return row.with(Unhealthy, "it has no leader", "check the firewall and the certificates between its peer port and the others")
-	case len(o.status.Alarms) > 0:
+	case o.Stuck:
+		return row.with(Unhealthy, "it "+o.Problem(), etcdclient.StuckHint)
+	case len(o.Status.Alarms) > 0:
 		row.explained = true
-		return row.with(Unhealthy, "the cluster has the alarm "+string(o.status.Alarms[0].Kind))
-	case len(o.status.Errors) > 0:
-		return row.with(Unhealthy, strings.Join(o.status.Errors, "; "))
+		return row.with(Unhealthy, "the cluster has the alarm "+string(o.Status.Alarms[0].Kind))
+	case len(o.Status.Errors) > 0:
+		return row.with(Unhealthy, strings.Join(o.Status.Errors, "; "))
 	}
 	return row.with(Same, "")
 }
@@ -219,20 +226,22 @@ func (s *survey) displaced(m etcdclient.Member, row Row) Row {
 		"if the address now belongs to that cluster, remove the member:").run(s.removal(m))
 }
 
-// unanswered completes the row of a member whose status request failed.
+// unanswered completes the row of a member to which a request failed.
 func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 	o := s.seen[m.ID]
 	state := Unreachable
 	if m.IsLearner {
 		state = LearnerUnreachable
 	}
-	why := etcdclient.CannotAsk(m, o.err)
+	why := etcdclient.CannotAsk(m, o.Err)
 	switch {
 	case s.answered() == 0:
 		row.explained = s.refusal() != nil
 		return row.with(NotAsked, why)
-	case denied(o.err):
-		e := etcdclient.AccessDenied(m.ClientURLs, o.err)
+	case o.Status.MemberID != 0: // it runs, but its read was cut off
+		return row.with(NotAsked, why)
+	case denied(o.Err):
+		e := etcdclient.AccessDenied(m.ClientURLs, o.Err)
 		return row.with(NotAsked, "cannot ask: "+e.Msg, e.Hints...)
 	case o.peerCertExpired(s.Now): // etcd serves no client until it has reached a quorum once
 		return row.with(state, "it does not serve clients, and its peer certificate has expired", renewHint)
@@ -292,7 +301,7 @@ func (s *survey) undiscovered(m etcdclient.Member, name string) Row {
 	const why, publish = "it is a member, but discovery does not list it", "if it should stay, add it to discovery"
 	row := s.facts(m, name)
 	left := len(s.list.Voters()) - 1
-	healthy := s.count(func(other etcdclient.Member, o observation) bool { return other.ID != m.ID && o.hasLeader() })
+	healthy := s.count(func(other etcdclient.Member, o observation) bool { return other.ID != m.ID && o.Healthy() })
 	if !m.IsLearner && healthy < etcdclient.Quorum(left) {
 		return row.with(Unknown, why, publish, fmt.Sprintf("do not remove it now: only %d of the %d other voters are healthy", healthy, left))
 	}

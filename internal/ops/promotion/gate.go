@@ -9,7 +9,7 @@ type Gate struct {
 	Stuck           bool // it has been unreachable for stuckTime
 	Healthy         bool // it reports no error, and has the leader's term
 	CaughtUp        bool // it has applied what was committed before the check, except for etcdclient.MaxLag entries
-	// VotersHealthy: most voters answer, and none of those has an alarm. A voter that is down may have
+	// VotersHealthy: most voters are healthy, and none of those has an alarm. A voter that is down may have
 	// lost its disk. It is replaced only when there is no learner, so a learner that waited for it
 	// would wait forever. With one more healthy voter the cluster tolerates as many failures as
 	// before.

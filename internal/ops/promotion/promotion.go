@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -81,8 +82,9 @@ type Promotion struct {
 	id     seed.Identity
 	list   etcdclient.List
 	mine   etcdclient.Member
-	leader etcdclient.Member // at the last check
-	why    reason            // why the last step did not promote
+	leader etcdclient.Member   // at the last check
+	health []etcdclient.Health // of the voters, at the last check
+	why    reason              // why the last step did not promote
 
 	voters []etcdclient.Member // from the peer port, with AnyLearner
 	denied bool                // a client port has denied access
@@ -357,26 +359,30 @@ func (p *Promotion) fillGate(ctx context.Context) (g Gate) {
 }
 
 // askVoters returns the leader's status, or nil if it is unknown. If the voters are not healthy,
-// problem has the reason: an alarm, or too few answers.
+// problem has the reason: an alarm, or too few healthy voters.
 func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, problem reason) {
 	failure := ""
 	hint := ""
-	answered := 0
+	healthy := 0
 	voters := p.list.Voters()
-	for _, m := range voters {
-		s, err := p.conn.Cluster.StatusOf(ctx, m)
-		if err != nil {
-			failure = err.Error()
-			hint = cmp.Or(hint, requestHint(err))
-			continue
+	p.health = etcdclient.CheckHealth(ctx, p.conn.Cluster, voters)
+	for _, h := range p.health {
+		switch {
+		case h.Err != nil:
+			failure = h.Err.Error()
+			hint = cmp.Or(hint, requestHint(h.Err))
+		case h.Stuck:
+			failure = healthError(h).Error()
+			hint = cmp.Or(hint, etcdclient.StuckHint)
+		case !h.Healthy():
+		case len(h.Status.Errors) > 0: // an alarm, which every member repeats
+			return nil, p.unhealthy(h.Member, h.Status)
+		default:
+			healthy++
 		}
-		answered++
-		if s.Leader != 0 && len(s.Errors) > 0 { // an alarm, which every member repeats
-			return nil, p.unhealthy(m, s)
-		}
-		if s.Leader == s.MemberID {
-			leader = &s
-			p.leader = m
+		if h.Leads() {
+			leader = &h.Status
+			p.leader = h.Member
 		}
 	}
 	switch {
@@ -384,10 +390,18 @@ func (p *Promotion) askVoters(ctx context.Context) (leader *etcdclient.Status, p
 		return nil, reason{cause: "no reachable voter is the leader", detail: failure, hint: hint}
 	case leader == nil:
 		return nil, reason{cause: "the cluster has no leader"}
-	case answered < etcdclient.Quorum(len(voters)):
-		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are reachable", answered, len(voters)), detail: failure, hint: hint}
+	case healthy < etcdclient.Quorum(len(voters)):
+		return leader, reason{cause: fmt.Sprintf("only %d of %d voters are healthy", healthy, len(voters)), detail: failure, hint: hint}
 	}
 	return leader, reason{}
+}
+
+// healthError returns why a voter is not healthy, or nil.
+func healthError(h etcdclient.Health) error {
+	if h.Healthy() || h.Err != nil {
+		return h.Err
+	}
+	return &etcdclient.Error{Reason: etcdclient.NoQuorum, What: phrase.Member(h.Member.Name, h.Member.ID), Err: errors.New(h.Problem())}
 }
 
 // ownStatus asks the etcd of this directory, at its published client URLs and at those that it

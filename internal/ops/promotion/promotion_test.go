@@ -105,6 +105,14 @@ func TestPromote(t *testing.T) {
 			f.Hashes[id] = etcdclient.Hash{Hash: 7, CompactRevision: 5001}
 		}
 	}
+	stuckThird := func(f *clustertest.Fake) {
+		f.Listed.Members = slices.Insert(f.Listed.Members, 2,
+			etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+		f.Statuses[3] = f.Statuses[2]
+		f.Set(3, func(s *etcdclient.Status) { s.MemberID = 3 })
+		f.Hashes[3] = etcdclient.Hash{Hash: 6, CompactRevision: 12}
+		f.Stuck = []types.ID{3}
+	}
 	const votersDiffer = "the keys of the voters differ from each other"
 	for _, tt := range []struct {
 		name    string
@@ -133,6 +141,12 @@ func TestPromote(t *testing.T) {
 			f.Listed.Members = slices.Insert(f.Listed.Members, 2,
 				etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
 			f.Unreachable[3] = 1 << 20
+		}, 0, ""},
+		{"a stuck voter is needed for the quorum", func(f *clustertest.Fake) { f.Stuck = []types.ID{2} }, exit.Disagree, "no linearizable read"},
+		{"a stuck voter has missed a compaction", stuckThird, 0, ""},
+		{"a stuck voter claims to lead", func(f *clustertest.Fake) {
+			stuckThird(f)
+			f.Set(3, func(s *etcdclient.Status) { s.Leader, s.Term = 3, 3 })
 		}, 0, ""},
 		{"the leader is asked in vain", func(f *clustertest.Fake) {
 			for _, id := range []types.ID{1, 2} {

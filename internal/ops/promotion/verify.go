@@ -146,7 +146,7 @@ func cannotCompare(err error) error {
 	return &etcdclient.Error{Reason: etcdclient.Unreachable, What: "compare the keys", Err: err}
 }
 
-// voterToCompare is a voter whose revision the learner must have, if possible one with its minor of
+// voterToCompare is a healthy voter whose revision the learner must have, if possible one with its minor of
 // etcd, because minors compute different hashes. A follower is better than the leader. same are
 // the voters with that minor, without the leader if there are two others.
 func (p *Promotion) voterToCompare(ctx context.Context) (
@@ -158,8 +158,13 @@ func (p *Promotion) voterToCompare(ctx context.Context) (
 	}
 	var unseen error
 	best := -1
-	for _, m := range p.list.Voters() {
-		s, err := p.conn.Cluster.StatusOf(ctx, m)
+	for _, h := range p.health {
+		if !h.Healthy() { // It may never reach the revision or the compaction of the others.
+			unseen = healthError(h)
+			continue
+		}
+		m := h.Member
+		s, err := p.conn.Cluster.StatusOf(ctx, m) // The check may have waited for a stuck voter since.
 		if err != nil {
 			unseen = err
 			continue

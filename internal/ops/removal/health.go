@@ -12,75 +12,62 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// health has each voter's answer to a status request.
-type health map[types.ID]answer
-
-type answer struct {
-	status etcdclient.Status
-	err    error
-}
+// health has the result of each voter's check. An alarm makes no voter unhealthy: it still votes, and
+// removing a member is how a CORRUPT alarm is fixed.
+type health map[types.ID]etcdclient.Health
 
 func askHealth(ctx context.Context, cluster Cluster, list etcdclient.List) health {
 	h := make(health)
-	for _, m := range list.Voters() {
-		status, err := cluster.StatusOf(ctx, m)
-		h[m.ID] = answer{status, err}
+	for _, voter := range etcdclient.CheckHealth(ctx, cluster, list.Voters()) {
+		h[voter.Member.ID] = voter
 	}
 	return h
+}
+
+// anyStuck reports whether a voter is stuck.
+func (h health) anyStuck() bool {
+	for _, a := range h {
+		if a.Stuck {
+			return true
+		}
+	}
+	return false
 }
 
 // denied returns an error that refuses the credentials, if no voter has accepted them.
 func (h health) denied() error {
 	var denied error
 	for _, a := range h {
-		if a.err == nil {
+		if a.Err == nil {
 			return nil
 		}
-		if etcdclient.ReasonOf(a.err) == etcdclient.Denied {
-			denied = a.err
+		if etcdclient.ReasonOf(a.Err) == etcdclient.Denied {
+			denied = a.Err
 		}
 	}
 	return denied
 }
 
-// problem returns why a member does not count for the quorum, or "". An alarm is not a problem
-// here: the member still votes, and removing a member is how a CORRUPT alarm is fixed.
-func (h health) problem(m etcdclient.Member) string {
-	switch a := h[m.ID]; {
-	case !m.Started():
-		return "has never started"
-	case a.err != nil:
-		return etcdclient.CannotAsk(m, a.err)
-	case a.status.Leader == 0:
-		return "has no leader"
-	}
-	return ""
-}
-
 func (h health) healthy(voters []etcdclient.Member) []etcdclient.Member {
-	return slices.DeleteFunc(slices.Clone(voters), func(m etcdclient.Member) bool { return h.problem(m) != "" })
+	return slices.DeleteFunc(slices.Clone(voters), func(m etcdclient.Member) bool { return !h[m.ID].Healthy() })
 }
 
 // endpoints returns the URLs at which these members have answered.
 func (h health) endpoints(members []etcdclient.Member) []string {
 	var urls []string
 	for _, m := range members {
-		urls = append(urls, h[m.ID].status.Endpoint)
+		urls = append(urls, h[m.ID].Status.Endpoint)
 	}
 	slices.Sort(urls)
 	return slices.Compact(urls)
 }
 
-func (h health) leads(m etcdclient.Member) bool {
-	return h[m.ID].err == nil && h[m.ID].status.Leader == m.ID
-}
-
 // turn orders the members that leave. The lowest goes first.
 func (h health) turn(m etcdclient.Member) int {
 	switch {
-	case m.IsLearner || h.problem(m) != "":
+	case m.IsLearner || !h[m.ID].Healthy():
 		return 0
-	case h.leads(m):
+	case h[m.ID].Leads():
 		return 2
 	}
 	return 1
@@ -92,14 +79,14 @@ func (h health) successor(healthy []etcdclient.Member) etcdclient.Member {
 	if sound := slices.DeleteFunc(slices.Clone(healthy), func(m etcdclient.Member) bool { return h.corrupt(m.ID) }); len(sound) > 0 {
 		healthy = sound
 	}
-	return slices.MaxFunc(healthy, func(x, y etcdclient.Member) int { return cmp.Compare(h[x.ID].status.Applied, h[y.ID].status.Applied) })
+	return slices.MaxFunc(healthy, func(x, y etcdclient.Member) int { return cmp.Compare(h[x.ID].Status.Applied, h[y.ID].Status.Applied) })
 }
 
 // corrupt reports whether a voter knows of a CORRUPT alarm about this member. An alarm about the ID
 // 0 means that etcd could not tell whose data is wrong.
 func (h health) corrupt(id types.ID) bool {
 	for _, a := range h {
-		if slices.Contains(a.status.Alarms, etcdclient.Alarm{Kind: etcdclient.Corrupt, Member: id}) {
+		if slices.Contains(a.Status.Alarms, etcdclient.Alarm{Kind: etcdclient.Corrupt, Member: id}) {
 			return true
 		}
 	}
@@ -115,7 +102,7 @@ func (h health) corrupt(id types.ID) bool {
 //	an unknown member    | wait      | remove, because that is how the alarm is fixed
 //	a member that leaves | remove    | remove
 func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) *exit.Error {
-	sound := func(m etcdclient.Member) bool { return !m.IsLearner && h.problem(m) == "" && !h.corrupt(m.ID) }
+	sound := func(m etcdclient.Member) bool { return !m.IsLearner && h[m.ID].Healthy() && !h.corrupt(m.ID) }
 	var whose string
 	if downTo && h.corrupt(0) {
 		whose = "an unknown member"
@@ -153,7 +140,7 @@ func (h health) tooFew(staying []etcdclient.Member) *exit.Error {
 		},
 	}
 	for _, m := range staying {
-		if problem := h.problem(m); problem != "" {
+		if problem := h[m.ID].Problem(); problem != "" {
 			e.Details = append(e.Details, exit.Detail(cmp.Or(m.Name, m.ID.String()), problem))
 		}
 	}

@@ -16,6 +16,7 @@
 //	the leader is to leave                           move the leadership to a remaining voter
 //
 // In this order the healthy voters stay a quorum after every step, if they are one after the last.
+// Before its first health check, a real run writes one empty entry, which exposes a hung disk.
 // A change that etcd refuses for now is repeated in the next round. A wait ends at the timeout with
 // status 34. A dry run makes one round, changes nothing and does not wait.
 package removal
@@ -42,9 +43,11 @@ const retryAfter = 500 * time.Millisecond
 
 // Cluster has the requests that a removal needs. *etcdclient.Client implements it.
 type Cluster interface {
+	etcdclient.HealthAsker
 	List(ctx context.Context) (etcdclient.List, error)
-	StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error)
+	LocalList(ctx context.Context) (etcdclient.List, error)
 	MayChange(ctx context.Context) error
+	Touch(ctx context.Context) error
 	MoveLeader(ctx context.Context, leader etcdclient.Member, to types.ID) error
 	Remove(ctx context.Context, id types.ID) error
 	Close() error
@@ -110,6 +113,7 @@ type removal struct {
 	conn      etcdclient.Connection[Cluster]
 	result    *Result // nil until the arguments are resolved
 	permitted bool
+	touched   bool // the empty entry was sent
 	requested bool // a change was sent
 }
 
@@ -160,6 +164,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 			Hints: []string{"to retire the whole cluster, stop etcd on every member"},
 		}
 	}
+	r.touch(ctx)
 	h := askHealth(ctx, r.conn.Cluster, list)
 	if denied := h.denied(); denied != nil {
 		return false, r.failed(denied)
@@ -175,6 +180,12 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 	if err := r.connect(h.endpoints(healthy)); err != nil {
 		return false, r.failed(err)
 	}
+	if h.anyStuck() { // In etcd 3.4, the list may be the outdated one of that voter.
+		current, err := r.list(ctx)
+		if err != nil || !sameMembers(current, list) {
+			return false, err
+		}
+	}
 	if !r.permitted {
 		if err := r.conn.Cluster.MayChange(ctx); etcdclient.ReasonOf(err) == etcdclient.Denied {
 			return false, r.failed(err)
@@ -185,7 +196,7 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 	if r.DryRun {
 		for _, m := range leaving {
 			r.target(m.ID).Outcome = WouldRemove
-			if h.leads(m) {
+			if h[m.ID].Leads() {
 				r.result.NewLeader = h.successor(healthy).Name
 			}
 		}
@@ -194,10 +205,34 @@ func (r *removal) round(ctx context.Context) (done bool, _ *exit.Error) {
 	return false, r.change(ctx, leaving[0], h, healthy)
 }
 
+// touch writes one empty entry in a real run. A hung disk in an idle cluster shows only after a write.
+func (r *removal) touch(ctx context.Context) {
+	if r.DryRun || r.touched {
+		return
+	}
+	r.touched = true
+	ctx, cancel := halfOfTimeLeft(ctx)
+	defer cancel()
+	if err := r.conn.Cluster.Touch(ctx); err != nil {
+		r.Log.Debug("cannot write an empty entry, so the health check alone decides", zap.Error(err))
+	}
+}
+
+func halfOfTimeLeft(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithTimeout(ctx, time.Until(deadline)/2)
+	}
+	return context.WithCancel(ctx)
+}
+
+func sameMembers(x, y etcdclient.List) bool {
+	return slices.EqualFunc(x.Members, y.Members, func(m, n etcdclient.Member) bool { return m.ID == n.ID && m.IsLearner == n.IsLearner })
+}
+
 // change moves the leadership away from m, or removes m if it does not lead.
 func (r *removal) change(ctx context.Context, m etcdclient.Member, h health, healthy []etcdclient.Member) *exit.Error {
 	r.requested = true
-	if h.leads(m) {
+	if h[m.ID].Leads() {
 		successor := h.successor(healthy)
 		if err := r.conn.Cluster.MoveLeader(ctx, m, successor.ID); err != nil {
 			return r.failed(err)
@@ -217,9 +252,9 @@ func (r *removal) change(ctx context.Context, m etcdclient.Member, h health, hea
 
 // list asks for the members, and resolves the arguments against the first answer.
 func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error) {
-	if deadline, ok := ctx.Deadline(); ok && r.DownTo > 0 && r.result == nil { // leaves time for fitsWithoutQuorum
+	if r.DownTo > 0 && r.result == nil { // leaves time for fitsWithoutQuorum
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		ctx, cancel = halfOfTimeLeft(ctx)
 		defer cancel()
 	}
 	var err error
@@ -227,7 +262,7 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 		err = r.connect(r.Endpoints)
 	}
 	if err == nil {
-		list, err = r.conn.Cluster.List(ctx)
+		list, err = r.listAtAnyVoter(ctx)
 	}
 	if err != nil {
 		return list, r.failed(err)
@@ -250,6 +285,28 @@ func (r *removal) list(ctx context.Context) (list etcdclient.List, _ *exit.Error
 		}
 	}
 	return list, nil
+}
+
+// listAtAnyVoter asks the endpoints for the members. If they are all stuck, it goes on to the healthy
+// voters that they know. So a member can be removed from its own host.
+func (r *removal) listAtAnyVoter(ctx context.Context) (etcdclient.List, error) {
+	list, err := r.conn.Cluster.List(ctx)
+	if reason := etcdclient.ReasonOf(err); reason != etcdclient.Unreachable && reason != etcdclient.NoQuorum {
+		return list, err
+	}
+	local, localErr := r.conn.Cluster.LocalList(ctx)
+	if localErr != nil {
+		return list, err
+	}
+	h := askHealth(ctx, r.conn.Cluster, local)
+	healthy := h.healthy(local.Voters())
+	if len(healthy) == 0 {
+		return list, err
+	}
+	if err := r.connect(h.endpoints(healthy)); err != nil {
+		return list, err
+	}
+	return r.conn.Cluster.List(ctx)
 }
 
 // split returns the listed members that are to leave, and the voters that stay.

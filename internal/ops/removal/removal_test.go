@@ -32,6 +32,13 @@ type model struct {
 	alarms    []etcdclient.Alarm
 	changes   []string
 	waits     int
+
+	stuck    []types.ID
+	hung     []types.ID          // voters that are stuck from the next entry on
+	claimant types.ID            // a stuck voter that reports itself as the leader
+	oldList  []etcdclient.Member // what a stuck voter lists; nil if it does not answer
+	touched  int
+	touchErr error
 }
 
 func member(n int) etcdclient.Member {
@@ -54,15 +61,43 @@ func failure(reason etcdclient.Reason) error {
 	return &etcdclient.Error{Reason: reason, What: "request", Err: errors.New(reason.String())}
 }
 
-func (m *model) List(context.Context) (etcdclient.List, error) { return m.list, nil }
-func (m *model) MayChange(context.Context) error               { return m.denied }
-func (*model) Close() error                                    { return nil }
+func (m *model) LocalList(context.Context) (etcdclient.List, error) { return m.list, nil }
+func (m *model) MayChange(context.Context) error                    { return m.denied }
+func (*model) Close() error                                         { return nil }
+
+func (m *model) List(context.Context) (etcdclient.List, error) {
+	atStuckVoter := slices.ContainsFunc(m.stuck, func(id types.ID) bool { return slices.Equal(m.endpoints, member(int(id)).ClientURLs) })
+	switch {
+	case !atStuckVoter:
+		return m.list, nil
+	case m.oldList != nil:
+		return etcdclient.List{Members: m.oldList}, nil
+	}
+	return etcdclient.List{}, failure(etcdclient.NoQuorum)
+}
+
+func (m *model) Touch(context.Context) error {
+	m.touched++
+	m.stuck = append(m.stuck, m.hung...)
+	return m.touchErr
+}
+
+func (m *model) StartRead(_ context.Context, of etcdclient.Status) func() error {
+	if slices.Contains(m.stuck, of.MemberID) {
+		return func() error { return etcdclient.ErrStuck }
+	}
+	return func() error { return nil }
+}
 
 func (m *model) StatusOf(_ context.Context, of etcdclient.Member) (etcdclient.Status, error) {
 	if slices.Contains(m.down, of.ID) {
 		return etcdclient.Status{}, failure(etcdclient.Unreachable)
 	}
-	return etcdclient.Status{Endpoint: of.ClientURLs[0], MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}, nil
+	status := etcdclient.Status{Endpoint: of.ClientURLs[0], MemberID: of.ID, Leader: m.leader, Alarms: m.alarms}
+	if of.ID == m.claimant {
+		status.Leader = of.ID
+	}
+	return status, nil
 }
 
 func (m *model) MoveLeader(_ context.Context, _ etcdclient.Member, to types.ID) error {

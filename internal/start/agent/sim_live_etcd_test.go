@@ -436,6 +436,11 @@ func (l *liveLink) StatusOf(ctx context.Context, m etcdclient.Member) (s etcdcli
 	return s, err
 }
 
+// StartRead always succeeds: the model has no hung disks.
+func (*liveLink) StartRead(context.Context, etcdclient.Status) func() error {
+	return func() error { return nil }
+}
+
 // liveHasher is the client for comparisons.
 type liveHasher struct{ link *liveLink }
 

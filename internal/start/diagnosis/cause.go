@@ -97,8 +97,8 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 		return hinted("no other voter reports that it is the leader")
 	case join.NotFollowing:
 		return hinted(fmt.Sprintf("member %s does not follow the leader %s", c.Status.MemberID, c.Leader.MemberID))
-	case join.Lagging:
-		return hinted(fmt.Sprintf("member %s has applied only %d of %d entries", c.Status.MemberID, c.Status.Applied, c.Leader.Committed))
+	case join.VoterStuck:
+		return hinted(member+" "+etcdclient.ErrStuck.Error(), etcdclient.StuckHint)
 	case join.StillAnswers:
 		return exit.Message{
 			Msg: me + " still runs on another host", Hints: []string{stopOther},

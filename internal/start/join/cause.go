@@ -41,7 +41,7 @@ const (
 	VoterAlarm       // Member reports errors in Status
 	NoLeader         // none of the other voters is the leader
 	NotFollowing     // Status has another leader or term than Leader
-	Lagging          // Status is too far behind Leader
+	VoterStuck       // Member names a leader, but answers no read
 	StillAnswers     // the member whose disk is lost here answers at its client URLs
 	NotCalling       // the voter Member has not connected to this node for the lost member
 	NoMetrics        // the voter Member does not report its peer traffic

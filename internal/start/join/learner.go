@@ -78,19 +78,25 @@ func onlyLoopback(urls []string) bool {
 }
 
 // leaderConnects reports whether the leader is among the callers, or is not known. Only the leader
-// sends a new member its data.
+// sends a new member its data. A stuck voter still names the leader of an earlier term.
 func (t *Tracker) leaderConnects(ctx context.Context) bool {
+	var latest etcdclient.Status
 	for _, s := range t.answering(ctx) {
-		if s.Leader != 0 {
-			return calledBy(t.Callers, s.Leader.String(), t.node.Clock())
+		if s.Leader == 0 || s.Term < latest.Term {
+			continue
 		}
+		if calledBy(t.Callers, s.Leader.String(), t.node.Clock()) {
+			return true
+		}
+		latest = s
 	}
-	return true
+	return latest.Leader == 0
 }
 
+// logIsShort asks the leader. A stuck member may claim to lead, but does not know this node, so it has not connected.
 func (t *Tracker) logIsShort(ctx context.Context) bool {
 	for _, s := range t.answering(ctx) {
-		if s.Leader == s.MemberID {
+		if s.Leader == s.MemberID && calledBy(t.Callers, s.Leader.String(), t.node.Clock()) {
 			return dbcopy.LogIsShort(s, t.node.EtcdVersion)
 		}
 	}

@@ -65,7 +65,7 @@ func (t *Tracker) remaining() []etcdclient.Member {
 //	was lost, and is now removed or healthy          | runs
 //	is lost, and was not at the last poll            | starts again
 //	is lost at its URL, but sends from another host  | stops
-//	is unreachable, lags, has an alarm, is a learner | stops
+//	is unhealthy, has an alarm, or is a learner      | stops
 func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	if t.Lost != t.Mine.ID {
 		t.Lost = t.Mine.ID
@@ -103,47 +103,35 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
 }
 
-// othersUnhealthy checks that every member that is not lost is a voter that follows the leader closely.
+// othersUnhealthy checks that every member that is not lost is a healthy voter, and that all have one leader.
 func (t *Tracker) othersUnhealthy(ctx context.Context) Cause {
-	var all []etcdclient.Status
+	others := slices.DeleteFunc(slices.Clone(t.List.Members), func(m etcdclient.Member) bool { return t.IsLost(m.ID) })
+	if i := slices.IndexFunc(others, func(m etcdclient.Member) bool { return m.IsLearner }); i >= 0 {
+		return Cause{Kind: HasLearner, Member: others[i]}
+	}
+	all := etcdclient.CheckHealth(ctx, pollAsker{t}, others)
 	var leader etcdclient.Status
-	for _, m := range t.List.Members {
-		if t.IsLost(m.ID) {
-			continue
-		}
-		if m.IsLearner {
-			return Cause{Kind: HasLearner, Member: m}
-		}
-		s, err := t.askStatus(ctx, m)
+	for _, h := range all {
 		switch {
-		case err != nil:
-			return Cause{Kind: VoterUnreachable, Member: m, Err: err}
-		case len(s.Errors) > 0:
-			return Cause{Kind: VoterAlarm, Member: m, Status: s}
-		case s.Leader == s.MemberID:
-			leader = s
+		case h.Err != nil:
+			return Cause{Kind: VoterUnreachable, Member: h.Member, Err: h.Err}
+		case h.Stuck:
+			return Cause{Kind: VoterStuck, Member: h.Member}
+		case len(h.Status.Errors) > 0:
+			return Cause{Kind: VoterAlarm, Member: h.Member, Status: h.Status}
+		case h.Leads():
+			leader = h.Status
 		}
-		all = append(all, s)
 	}
 	if leader.MemberID == 0 {
 		return Cause{Kind: NoLeader}
 	}
-	for _, s := range all {
-		switch {
-		case s.Leader != leader.MemberID || s.Term != leader.Term:
-			return Cause{Kind: NotFollowing, Status: s, Leader: leader}
-		case s.Applied+etcdclient.MaxLag < leader.Committed && t.lags(ctx, s.MemberID, leader.Committed):
-			return Cause{Kind: Lagging, Status: s, Leader: leader}
+	for _, h := range all {
+		if h.Status.Leader != leader.MemberID || h.Status.Term != leader.Term {
+			return Cause{Kind: NotFollowing, Status: h.Status, Leader: leader}
 		}
 	}
 	return Cause{}
-}
-
-// lags asks a voter again that seemed to lag. It may only have answered before the leader did.
-func (t *Tracker) lags(ctx context.Context, id types.ID, committed uint64) bool {
-	m, _ := t.List.ByID(id)
-	s, err := t.conn.Cluster.StatusOf(ctx, m)
-	return err != nil || s.Applied+etcdclient.MaxLag < committed
 }
 
 // mayStillRun checks whether the member with this node's URLs may run on another host. If it does

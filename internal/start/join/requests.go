@@ -83,6 +83,17 @@ func (t *Tracker) askStatus(ctx context.Context, m etcdclient.Member) (etcdclien
 	return s, err
 }
 
+// pollAsker checks the health of members within a poll, so it does not ask an unreachable one again.
+type pollAsker struct{ t *Tracker }
+
+func (a pollAsker) StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
+	return a.t.askStatus(ctx, m)
+}
+
+func (a pollAsker) StartRead(ctx context.Context, of etcdclient.Status) (wait func() error) {
+	return a.t.conn.Cluster.StartRead(ctx, of)
+}
+
 // noteWait adds up the time of requests that got no answer, at most their time limit.
 func (t *Tracker) noteWait(began time.Duration, requests int) {
 	t.waited += min(t.node.Clock()-began, time.Duration(requests)*etcdclient.DialTime)

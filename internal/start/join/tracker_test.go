@@ -76,10 +76,8 @@ func TestRemovalNeedsHealthyVoters(t *testing.T) {
 		{"all are healthy", func(*testNode, *clustertest.Fake) {}, GracePeriod},
 		{"it runs elsewhere", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[clustertest.LearnerID] = 0 }, StillAnswers},
 		{"another voter is silent", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, VoterUnreachable},
-		{
-			"another voter lags behind", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 8000 }) },
-			Lagging,
-		},
+		{"another voter is stuck", func(_ *testNode, f *clustertest.Fake) { f.Stuck = []types.ID{2} }, VoterStuck},
+		{"another voter catches up", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 1 }) }, GracePeriod},
 		{"an alarm", func(_ *testNode, f *clustertest.Fake) {
 			f.Set(1, func(s *etcdclient.Status) { s.Errors = []string{"alarm:CORRUPT"} })
 		}, VoterAlarm},
@@ -461,6 +459,26 @@ func TestLeaderCalls(t *testing.T) {
 	a.request("1", clustertest.LearnerID, "http://a:2380")
 	if says := a.poll(t); !says.QuorumConnected {
 		t.Errorf("the leader has called: %+v", says)
+	}
+}
+
+// TestJoinBesideAStuckLeader checks that a learner waits for the leader of the latest term. The disk of a
+// hangs, so it still claims to lead.
+func TestJoinBesideAStuckLeader(t *testing.T) {
+	a, f := lostVoter(t)
+	a.in.Disk = decision.DiskJoining
+	a.in.State = &seed.State{MemberID: clustertest.LearnerID, ClusterID: f.Listed.ClusterID, Pending: true}
+	a.in.WantsCopy = true
+	a.in.EtcdVersion = "3.7.3"
+	f.Listed.Members[2] = etcdclient.Member{ID: clustertest.LearnerID, PeerURLs: a.in.Plan.Self.PeerURLs, IsLearner: true}
+	f.Listed.Members = append(f.Listed.Members,
+		etcdclient.Member{ID: 3, Name: "d", PeerURLs: []string{"http://d:2380"}, ClientURLs: []string{"http://d:2379"}})
+	f.Set(1, func(s *etcdclient.Status) { s.Committed, s.Applied = 9, 9 })
+	f.Set(2, func(s *etcdclient.Status) { s.Leader, s.Term, s.DBSize = 2, 5, 1<<30 })
+	a.request("2", clustertest.LearnerID, "http://b:2380")
+	a.request("3", clustertest.LearnerID, "http://d:2380")
+	if got := a.poll(t); !got.QuorumConnected || a.ShortLog {
+		t.Errorf("connected is %t and the log is short is %t, want the answers of b: true and false", got.QuorumConnected, a.ShortLog)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -38,6 +39,7 @@ type Fake struct {
 	Agreeing           int                             // how many endpoints still list the member that is removed
 	Contacts           map[types.ID]etcdclient.Contact // the members that the voters are connected to; nil: they do not say
 	Removed            []types.ID
+	Stuck              []types.ID // the voters that answer no read
 	Touched            int
 	V2Keys             bool
 	MayChangeErr       error // the result of MayChange
@@ -119,6 +121,14 @@ func (f *Fake) Status(_ context.Context, endpoint string) (etcdclient.Status, er
 		return f.Statuses[m.ID], nil
 	}
 	return etcdclient.Status{}, &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask " + endpoint, Err: errors.New("no answer")}
+}
+
+// StartRead implements etcdclient.Cluster.
+func (f *Fake) StartRead(_ context.Context, of etcdclient.Status) (wait func() error) {
+	if slices.Contains(f.Stuck, of.MemberID) {
+		return func() error { return etcdclient.ErrStuck }
+	}
+	return func() error { return nil }
 }
 
 // Promote implements etcdclient.Cluster.

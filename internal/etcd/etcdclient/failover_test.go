@@ -1,0 +1,71 @@
+package etcdclient
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func repeatableRequests() map[string]func(*testing.T, *scriptedCluster) error {
+	return map[string]func(*testing.T, *scriptedCluster) error{
+		"list": func(t *testing.T, c *scriptedCluster) error {
+			t.Helper()
+			_, err := c.open(t, Access{}).List(t.Context())
+			return err
+		},
+		"permission": func(t *testing.T, c *scriptedCluster) error {
+			t.Helper()
+			return c.open(t, Access{}).MayChange(t.Context())
+		},
+		"empty entry": func(t *testing.T, c *scriptedCluster) error {
+			t.Helper()
+			return c.open(t, Access{}).Touch(t.Context())
+		},
+		"login": func(t *testing.T, c *scriptedCluster) error {
+			t.Helper()
+			c.open(t, Access{User: Root, Password: "secret"})
+			return nil
+		},
+	}
+}
+
+func TestRequestLeavesAStuckMember(t *testing.T) {
+	for name, request := range repeatableRequests() {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newScriptedCluster(t, 3)
+				var stuck atomic.Uint64 // the voter that gets the first request
+				for _, v := range c.voters {
+					v.serve = func(ctx context.Context, n int32) error {
+						stuck.CompareAndSwap(0, v.id)
+						if stuck.Load() == v.id {
+							return hangs(ctx, n)
+						}
+						return nil
+					}
+				}
+				if err := request(t, c); err != nil {
+					t.Errorf("got %v, want the answer of another voter", err)
+				}
+			})
+		})
+	}
+}
+
+func TestFailoverWaitsForASlowCluster(t *testing.T) {
+	for name, request := range repeatableRequests() {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newScriptedCluster(t, 3)
+				for _, v := range c.voters {
+					v.serve = answersAfter(CallTime - time.Second/2)
+				}
+				if err := request(t, c); err != nil {
+					t.Errorf("got %v, want the answer to the first attempt", err)
+				}
+			})
+		})
+	}
+}
