@@ -229,7 +229,7 @@ func TestCommandExample(t *testing.T) {
 	bin := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", bin, "./cmd/etcdinit")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the example does not build: %v\n%s", err, out)
 	}
 	t.Setenv("PATH", bin)
 	t.Setenv("ETCDINIT_IF_RUNNING", "join")

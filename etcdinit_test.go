@@ -301,7 +301,7 @@ func TestOutsideModuleBuilds(t *testing.T) {
 	build.Env = append(os.Environ(), "GOWORK=off", "GOPROXY=off")
 	out, err := build.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), module+"\n") {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("want a build that lists the module, got %v\n%s", err, out)
 	}
 	for _, unwanted := range []string{"github.com/urfave/cli", module + "/internal/app"} {
 		if strings.Contains(string(out), unwanted) {

@@ -90,7 +90,7 @@ func TestChartAlerts(t *testing.T) {
 		t.Errorf("only %d metrics in %v", len(metrics), spec)
 	}
 	if out, err := run([]string{tooltest.Installed(t, "promtool")}, "check", "rules", valuesFile(t, spec)); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("promtool rejects the rules: %v\n%s", err, out)
 	}
 }
 

@@ -38,7 +38,7 @@ func parse(t *testing.T, text string) any {
 	t.Helper()
 	var v any
 	if err := yaml.Unmarshal([]byte(text), &v); err != nil {
-		t.Fatalf("%v:\n%s", err, text)
+		t.Fatalf("invalid YAML: %v:\n%s", err, text)
 	}
 	return v
 }

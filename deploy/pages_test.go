@@ -47,7 +47,7 @@ func snippets(t *testing.T, text string) []any {
 				break
 			}
 			if err != nil {
-				t.Errorf("%v:\n%s", err, match[1])
+				t.Errorf("the snippet cannot be read: %v:\n%s", err, match[1])
 				break
 			}
 			documents = append(documents, document)
@@ -73,12 +73,12 @@ func TestSnippets(t *testing.T) {
 		read += len(snippets(t, text))
 		for _, match := range file.FindAllStringSubmatch(text, -1) {
 			if _, err := os.Stat(filepath.Join("..", match[1])); err != nil {
-				t.Errorf("%s: %v", page, err)
+				t.Errorf("%s names a missing file: %v", page, err)
 			}
 		}
 		for _, match := range local.FindAllStringSubmatch(text, -1) {
 			if _, err := os.Stat(filepath.Join(page, match[1])); err != nil {
-				t.Errorf("%s: %v", page, err)
+				t.Errorf("%s names a missing file: %v", page, err)
 			}
 		}
 	}

@@ -422,7 +422,7 @@ func TestAwaitStale(t *testing.T) {
 			took := time.Since(start)
 			if tt.want < 0 {
 				if err != nil {
-					t.Errorf("%+v: %v", tt, err)
+					t.Errorf("%+v: got %v, want no error", tt, err)
 				}
 				continue
 			}

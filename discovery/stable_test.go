@@ -126,7 +126,7 @@ func TestStableNames(t *testing.T) {
 					change(&set[i], i)
 				}
 				if _, err := discovery.Await(t.Context(), &fake{answers: []answer{{peers: set}}}, discovery.AwaitOptions{Size: len(set)}); err != nil {
-					t.Errorf("%s: %v", what, err)
+					t.Errorf("%s: got %v, want no error", what, err)
 				}
 			}
 		})

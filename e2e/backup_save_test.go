@@ -46,7 +46,7 @@ func (c *cluster) listSaved(h *lab.Host, location string) (names []string) {
 	var list struct{ Snapshots, OtherFiles []savedSnapshot }
 	err := json.Unmarshal([]byte(h.MustRun(etcdinit, "snapshot", "list", location, "-o", "json")), &list)
 	if err != nil || len(list.OtherFiles) > 0 {
-		c.t.Fatalf("%+v, %v", list, err)
+		c.t.Fatalf("snapshot list = %+v, %v; want no other files", list, err)
 	}
 	for _, s := range list.Snapshots {
 		names = append(names, s.Name)
@@ -93,13 +93,13 @@ func TestSave(t *testing.T) {
 		t.Errorf("%+v, want a name that ends in %s from a follower: %+v", first, want, s)
 	}
 	if info, err := h.Stat(first.Path); err != nil || info.Mode() != 0o600 || info.Size() != first.Size {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("the snapshot's file is %v, %v; want mode 0600 and %d bytes", info, err, first.Size)
 	}
 	h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "restore", first.Path, "--data-dir", "restored")
 	wantAll(t, "the snapshot", h.MustRun(c.Tool("etcd-3.6/etcdutl"), "snapshot", "status", first.Path, "-w", "json"), `"revision":2,`)
 
 	if skipped := c.save(h, "backups", "--min-age", "1h", "--metrics-file", "skipped.prom"); skipped.Action != "skipped" {
-		t.Errorf("%+v", skipped)
+		t.Errorf("got %+v, want the action skipped", skipped)
 	}
 	for _, file := range []string{"saved.prom", "skipped.prom"} {
 		wantAll(t, file, h.Read(file),
@@ -112,7 +112,7 @@ func TestSave(t *testing.T) {
 	third := c.save(h, "backups", "--keep", "1", "--compress", "zstd")
 	c.wantSaved(h, "backups", third.Name)
 	if !slices.Equal(third.Deleted, []string{first.Name}) || third.Size >= first.Size {
-		t.Errorf("%+v", third)
+		t.Errorf("got %+v; want %s deleted, and less than %d bytes", third, first.Name, first.Size)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestCopiedDisk(t *testing.T) {
 	c.meet("3.6")
 	c.hosts[0].Put("key", "value")
 	if out, err := exec.CommandContext(t.Context(), "cp", "-a", c.hosts[0].Path("data"), twin.Path("data")).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("cannot copy the disk: %v: %s", err, out)
 	}
 	before := twin.Tree("data")
 	r := twin.WantStatus(43, etcdinit, c.barrierArgs("--timeout", "20s")...)

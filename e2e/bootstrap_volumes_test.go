@@ -99,7 +99,7 @@ func TestRolledBack(t *testing.T) {
 			two, m3 := c.hosts[:2], c.hosts[2]
 			for _, h := range two {
 				if out, err := exec.CommandContext(t.Context(), "cp", "-a", h.Path("data"), h.Path("copy")).CombinedOutput(); err != nil {
-					t.Fatalf("%v: %s", err, out)
+					t.Fatalf("cannot copy the disk: %v: %s", err, out)
 				}
 			}
 			c.Each(c.hosts, func(h *lab.Host) { h.MustRun(etcdinit, c.barrierArgs()...) })

@@ -130,7 +130,7 @@ func leads(t *testing.T, h *lab.Host) bool {
 		}
 	}
 	if err := json.Unmarshal([]byte(h.Etcdctl("endpoint", "status", "-w", "json")), &answer); err != nil || len(answer) != 1 {
-		t.Fatalf("%v: %+v", err, answer)
+		t.Fatalf("want the status of one endpoint, got %v: %+v", err, answer)
 	}
 	return answer[0].Status.Leader == answer[0].Status.Header.ID
 }

@@ -289,7 +289,7 @@ func TestClonedJoiningDisk(t *testing.T) {
 					lost.MustRun(etcdinit, args...)
 				}
 				if out, err := exec.CommandContext(t.Context(), "cp", "-a", lost.Path("data"), twin.Path("data")).CombinedOutput(); err != nil {
-					t.Fatalf("%v: %s", err, out)
+					t.Fatalf("cannot copy the disk: %v: %s", err, out)
 				}
 				var clone *lab.Proc
 				if tt.first != "original" {

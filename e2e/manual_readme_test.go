@@ -66,7 +66,7 @@ func TestInstall(t *testing.T) {
 			`; [ ! -d dist ] || mv dist ..; cd ..; rm -rf clone`, root)
 		cmd.Dir, cmd.Env = results, append(os.Environ(), "GOBIN="+filepath.Join(results, "bin"))
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
+			t.Fatalf("%s failed: %v\n%s", command, err, out)
 		}
 		return results
 	}

@@ -176,7 +176,7 @@ func TestRebirthNewest(t *testing.T) {
 			"wal/etcdinit-before-rebirth-" + old + "/0000000000000000-0000000000000000.wal",
 		} {
 			if _, err := h.Stat(name); err != nil {
-				t.Errorf("%s: %v", h.Name, err)
+				t.Errorf("%s lacks a file: %v", h.Name, err)
 			}
 		}
 	}

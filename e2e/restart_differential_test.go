@@ -65,7 +65,7 @@ func numberFromEnv(t *testing.T, name string, fallback uint64) uint64 {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("%s is not a number: %v", name, err)
 	}
 	return n
 }

@@ -99,7 +99,7 @@ func hashKV(t *testing.T, h *lab.Host, revision int64) uint32 {
 	}
 	out := h.Etcdctl("endpoint", "hashkv", "--rev", strconv.FormatInt(revision, 10), "-w", "json")
 	if err := json.Unmarshal([]byte(out), &answer); err != nil || len(answer) != 1 {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("want the answer of one endpoint, got %v: %s", err, out)
 	}
 	return answer[0].HashKV.Hash
 }
@@ -314,7 +314,7 @@ func TestRestoreAlarm(t *testing.T) {
 	h.Put("before", "the alarm")
 	resp, err := post(t.Context(), h.HTTP(nil), h.Endpoint()+"/v3/maintenance/alarm", `{"action":"ACTIVATE","memberID":"1","alarm":"NOSPACE"}`)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("%v, %v", resp, err)
+		t.Fatalf("the request for an alarm got %v, %v; want status 200", resp, err)
 	}
 	_ = resp.Body.Close()
 	h.Etcdctl("snapshot", "save", "snap.db")

@@ -34,7 +34,7 @@ func TestExamples(t *testing.T) {
 	for _, doc := range blocks(t, "json request") {
 		var req Request
 		if err := errOf(sch.check(doc), strict(doc, &req)); err != nil {
-			t.Errorf("%v: %s", err, doc)
+			t.Errorf("invalid example of a request: %v: %s", err, doc)
 		}
 		if again, err := json.Marshal(req); err != nil || string(again) != doc {
 			t.Errorf("Go writes %s\n(%v), the document has\n%s", again, err, doc)
@@ -47,7 +47,7 @@ func TestExamples(t *testing.T) {
 	for _, doc := range blocks(t, "json response") {
 		var resp Response
 		if err := errOf(sch.check(doc), strict(doc, &resp)); err != nil {
-			t.Errorf("%v: %s", err, doc)
+			t.Errorf("invalid example of a response: %v: %s", err, doc)
 		}
 		verb, status := VerbDiscover, 0
 		switch {
@@ -57,7 +57,7 @@ func TestExamples(t *testing.T) {
 			status = 1
 		}
 		if _, err := ReadResponse(Request{Version: Version, Verb: verb}, []byte(doc), status); err != nil {
-			t.Errorf("%v: %s", err, doc)
+			t.Errorf("ReadResponse refuses the example: %v: %s", err, doc)
 		}
 	}
 }

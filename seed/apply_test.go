@@ -65,7 +65,7 @@ func race(t *testing.T, dir string) {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
-		t.Errorf("%v, %v", entries, err)
+		t.Errorf("got the entries %v, %v; want exactly one", entries, err)
 	}
 	if _, err := seed.Verify(dir, "", true); err != nil {
 		t.Error(err)
@@ -104,7 +104,7 @@ func TestPrepareRace(t *testing.T) {
 			t.Errorf("%d have committed, want 1", done)
 		}
 		if st, err := seed.Verify(spec.DataDir, spec.WALDir, true); err != nil || st.Record.DiskID != d || len(st.Leftovers) > 0 {
-			t.Errorf("%+v, %v", st, err)
+			t.Errorf("Verify = %+v, %v; want the disk ID %s and no leftovers", st, err, d)
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestLeftovers(t *testing.T) {
 	}
 	st, err := seed.Inspect(dir, "")
 	if err != nil || !slices.Equal(st.Leftovers, []string{ours, empty}) || len(st.Foreign) != 3 || st.Kind != seed.Empty {
-		t.Fatalf("%+v, %v", st, err)
+		t.Fatalf("Inspect = %+v, %v; want an empty directory with our two leftovers and three foreign files", st, err)
 	}
 	core, logs := observer.New(zap.InfoLevel)
 	if err = mustPlan(t, trio(dir, "m1")).Apply(t.Context(), zap.New(core)); err != nil {
@@ -187,7 +187,7 @@ func TestLeftovers(t *testing.T) {
 	}
 	for _, path := range theirs {
 		if text, rerr := os.ReadFile(path); rerr != nil || string(text) != "theirs" {
-			t.Errorf("%s: %q, %v", path, text, rerr)
+			t.Errorf("%s contains %q, %v; want it unchanged", path, text, rerr)
 		}
 	}
 	removed, err := seed.Clean(dir, "")
@@ -286,7 +286,7 @@ func TestHalfOfUsedJoiner(t *testing.T) {
 	}
 	bump(t, data)
 	if st, err := seed.Inspect(data, wal); err != nil || st.Kind != seed.Broken || !st.LogLost {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Inspect = %+v, %v; want Broken with LogLost", st, err)
 	}
 	if removed, err := seed.Clean(data, wal); err != nil || len(removed) > 0 {
 		t.Errorf("removed %v, %v", removed, err)
@@ -302,7 +302,7 @@ func TestWALDirNotSet(t *testing.T) {
 	mustApply(t, spec)
 	st, err := seed.Inspect(spec.DataDir, "")
 	if err != nil || st.Kind != seed.Broken || !st.Misplaced || !strings.Contains(st.Reason, "separate wal-dir") {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Inspect = %+v, %v; want Broken and Misplaced, because of a separate wal-dir", st, err)
 	}
 }
 
@@ -317,7 +317,7 @@ func TestHalfMarkStays(t *testing.T) {
 	write(t, mark, "")
 	st, err := seed.Inspect(data, wal)
 	if err != nil || st.Kind != seed.Valid || !slices.Equal(st.Leftovers, []string{mark}) {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Inspect = %+v, %v; want Valid with the leftover %s", st, err, mark)
 	}
 	removed, err := seed.Clean(data, wal)
 	if err != nil || !slices.Equal(removed, []string{mark}) {
@@ -346,7 +346,7 @@ func TestLinkedWALDir(t *testing.T) {
 		t.Error(err)
 	}
 	if st, err := seed.Verify(link, spec.WALDir, true); err != nil || st.Kind != seed.Valid {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Verify = %+v, %v; want Valid", st, err)
 	}
 	spec.WALDir = target
 	if err := mustPlan(t, spec).Apply(t.Context(), nop); kindOf(err) != seed.Invalid {
@@ -384,7 +384,7 @@ func TestCompare(t *testing.T) {
 			}
 			c := st.Compare(mustPlan(t, spec))
 			if c.SameMember != tc.same || len(c.Added) != tc.added || len(c.Removed) != tc.removed {
-				t.Errorf("%+v", c)
+				t.Errorf("Compare = %+v; want SameMember %t, %d added, %d removed", c, tc.same, tc.added, tc.removed)
 			}
 			if c.StoredSelf.Name != "m1" || c.Wanted.Name != spec.Self {
 				t.Errorf("stored %+v, wanted %+v", c.StoredSelf, c.Wanted)

@@ -183,7 +183,7 @@ func TestBootTrio(t *testing.T) {
 	for _, e := range servers {
 		got, err := e.Server.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("k")})
 		if err != nil || len(got.Kvs) != 1 {
-			t.Errorf("%s: %v, %v", e.Config().Name, got, err)
+			t.Errorf("%s: Range = %v, %v; want one key", e.Config().Name, got, err)
 		}
 		if id := e.Server.Cluster().ID(); uint64(id) != disks.ClusterID(plans[0].Digest()) || id == plans[0].ClusterID {
 			t.Errorf("%s is of cluster %s", e.Config().Name, id)

@@ -68,11 +68,11 @@ func TestPrepare(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join(side, diskDir, string(id), "disk"))
 			if err != nil || !strings.Contains(string(text), `"version":1,"diskID":"`+string(id)+`"`) ||
 				strings.Contains(string(text), `"walDir":"`+spec.WALDir+`"`) != (spec.WALDir != "") {
-				t.Errorf("%s, %v", text, err)
+				t.Errorf("the disk's file is %s, %v; want version 1, the ID %s, and walDir only if there is one", text, err, id)
 			}
 		}
 		if st := mustInspect(t, spec); seed.Confirm(st) != nil || st.Kind != seed.Empty {
-			t.Errorf("%+v: %v", st, seed.Confirm(st))
+			t.Errorf("got %+v and Confirm = %v; want Empty and no error", st, seed.Confirm(st))
 		}
 		other := strings.Repeat("0", 32)
 		for _, tc := range []struct {
@@ -172,7 +172,7 @@ func TestBootstrapHasOwnClusterID(t *testing.T) {
 		p := computed.Born(r, true)
 		if p.ClusterID != types.ID(r.ClusterID(p.Digest())) || p.DiskID != d || computed.DiskID != "" || computed.Pending ||
 			p.Digest() != computed.Digest() {
-			t.Errorf("%+v", p)
+			t.Errorf("Born = %+v; want the roster's cluster ID and this disk's ID, with the original plan unchanged", p)
 		}
 		if err := p.Apply(t.Context(), nop); err != nil {
 			t.Fatal(err)
@@ -185,13 +185,13 @@ func TestBootstrapHasOwnClusterID(t *testing.T) {
 		rec := st.Record
 		if st.ClusterID != p.ClusterID || !st.Pending || !st.Pristine || st.DiskID != "" || st.RecordProblem != "" ||
 			len(st.Leftovers)+len(st.Foreign) > 0 {
-			t.Errorf("%+v", st)
+			t.Errorf("got %+v, want a pristine pending seed of cluster %s and no other files", st, p.ClusterID)
 		}
 		if rec == nil || rec.Kind != seed.RecordBirth || rec.ClusterID != p.ClusterID || rec.MemberID != p.MemberID || rec.DiskID != d ||
 			!rec.Roster.Equal(r) ||
 			rec.Token != "tok" || rec.PlanDigest != p.Digest() || rec.Name != "m1" || !slices.Equal(rec.PeerURLs,
 			p.Self.PeerURLs) || !slices.Equal(rec.ClientURLs, p.Self.ClientURLs) {
-			t.Errorf("%+v", rec)
+			t.Errorf("got the metadata %+v, want that of the bootstrap %+v", rec, p)
 		}
 		if err := seed.Confirm(st); err != nil {
 			t.Error(err)
@@ -245,18 +245,18 @@ func TestBootstrapNeedsItsOwnDisk(t *testing.T) {
 			if err := p.Apply(t.Context(), nop); kindOf(err) != tc.want || tc.want == 0 && err != nil {
 				t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
 			} else if tc.want != 0 && !strings.Contains(err.Error(), "the disk ID changed meanwhile") {
-				t.Errorf("%s: %v", tc.name, err)
+				t.Errorf("%s: got %v, want an error for a changed disk ID", tc.name, err)
 			}
 			st := mustInspect(t, tc.spec)
 			if tc.want != 0 {
 				if st.Kind != seed.Empty || tc.prepared && st.DiskID != d {
-					t.Errorf("%s: %+v", tc.name, st)
+					t.Errorf("%s: got %+v, want Empty with the disk ID unchanged", tc.name, st)
 				}
 				continue
 			}
 			wantNoDisk(t, tc.spec)
 			if st.Kind != seed.Valid || st.ClusterID != p.ClusterID || st.Pending != p.Pending || st.Record.DiskID != p.DiskID {
-				t.Errorf("%s: %+v", tc.name, st)
+				t.Errorf("%s: got %+v, want a valid seed of the plan %+v", tc.name, st, p)
 			}
 		}
 	})
@@ -289,7 +289,7 @@ func TestBornRefuses(t *testing.T) {
 				t.Errorf("%v, want Invalid with %q", err, tc.want)
 			}
 			if st := mustInspect(t, spec); st.DiskID != d {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want the disk ID %s", st, d)
 			}
 		})
 	}
@@ -399,7 +399,7 @@ func TestRecordOfAnotherMember(t *testing.T) {
 	remove(t, filepath.Join(one.DataDir, "member", "wal"))
 	rename(t, filepath.Join(two.DataDir, "member", "wal"), filepath.Join(one.DataDir, "member", "wal"))
 	if st := mustInspect(t, one); st.Kind != seed.Broken || !strings.Contains(st.Reason, "do not belong together") || st.Record != nil {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Broken without metadata, because the files do not belong together", st)
 	}
 }
 
@@ -440,10 +440,10 @@ func TestMarkerIsNamedAfterCluster(t *testing.T) {
 			tc.edit(t, mustBear(t, spec))
 			st := mustInspect(t, spec)
 			if st.Kind != tc.kind || !strings.Contains(st.Reason, tc.parts) {
-				t.Errorf("%s: %s", st.Kind, st.Reason)
+				t.Errorf("got %s: %s; want %s: %q", st.Kind, st.Reason, tc.kind, tc.parts)
 			}
 			if st.Kind == seed.Valid && (!st.Pending || st.Record != nil || st.RecordProblem != "") {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want a pending seed without metadata and without a problem", st)
 			}
 		})
 	}
@@ -469,7 +469,7 @@ func TestFingerprintIgnoresTrivialChanges(t *testing.T) {
 			fn()
 			s, err := seed.Look(spec.DataDir, spec.WALDir)
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: got %v, want no error", name, err)
 			}
 			if before, ok := looks[s]; ok {
 				t.Errorf("%s looks like %s", name, before)
@@ -539,6 +539,6 @@ func TestFingerprintIgnoresTrivialChanges(t *testing.T) {
 func TestStateJSON(t *testing.T) {
 	text, err := json.Marshal(mustInspect(t, trio(t.TempDir(), "m1")))
 	if err != nil || strings.Contains(strings.ToLower(string(text)), `"sight"`) {
-		t.Errorf("%s, %v", text, err)
+		t.Errorf("got %s, %v; want JSON without the fingerprint", text, err)
 	}
 }

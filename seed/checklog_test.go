@@ -282,7 +282,7 @@ func TestInstallationUndone(t *testing.T) {
 		setRevision(spec.DataDir, c.revision)
 		st, err := seed.Verify(spec.DataDir, "", false)
 		if (err != nil) != c.undone || (st.NotInstalled == received) != c.undone {
-			t.Errorf("%s: %q, %v", c.name, st.NotInstalled, err)
+			t.Errorf("%s: got NotInstalled %q, %v; want an error and the received file: %t", c.name, st.NotInstalled, err, c.undone)
 		}
 		if c.undone {
 			rename(t, received, filepath.Join(spec.DataDir, "member", "snap", "db"))
@@ -316,14 +316,14 @@ func TestRecoveryFromDatabaseAhead(t *testing.T) {
 		})
 		end, err := seed.PastOf(mustInspect(t, spec))
 		if err != nil || end.Term != c.want.Term || end.Index != c.want.Index {
-			t.Fatalf("%s: %v, %v", c.name, end, err)
+			t.Fatalf("%s: PastOf = %v, %v; want term %d, index %d", c.name, end, err, c.want.Term, c.want.Index)
 		}
 		copied, err := seed.NewCopy(t.Context(), spec.DataDir, "", *end, false)
 		if err != nil || copied.Applied != c.ahead {
-			t.Fatalf("%s: %+v, %v", c.name, copied, err)
+			t.Fatalf("%s: NewCopy = %+v, %v; want Applied %v", c.name, copied, err, c.ahead)
 		}
 		if _, err := copied.Snapshot(); err != nil {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: got %v, want no error", c.name, err)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func TestPositionIgnoresUncommittedSnapshot(t *testing.T) {
 	mustApply(t, spec)
 	writeSteps(t, spec.DataDir, entries(4, 5, 1), snapshotRecord(90))
 	if position, err := seed.PastOf(mustInspect(t, spec)); err != nil || position.Index != 5 {
-		t.Errorf("%v, %v", position, err)
+		t.Errorf("PastOf = %v, %v; want index 5", position, err)
 	}
 }
 

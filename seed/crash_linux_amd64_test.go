@@ -362,7 +362,7 @@ func (a *attempt) goOn(t *testing.T, before []string) {
 	case stepWithdraw:
 		if st.Kind == seed.Valid {
 			if st.Record.DiskID != a.disk || !st.Pending || seed.Confirm(st) != nil {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want a pending seed on disk %s that can be confirmed", st, a.disk)
 			}
 			if _, err := withdraw(a.Spec.DataDir, a.Spec.WALDir); err != nil {
 				t.Fatal(err)

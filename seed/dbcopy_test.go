@@ -90,7 +90,7 @@ func TestFedBoots(t *testing.T) {
 	}
 	st, err := seed.Verify(spec.DataDir, "", true)
 	if err != nil || !st.Pristine || !st.Pending || st.MemberID != id || st.Self == nil || st.Self.Name != "two" || len(st.Members) != 2 {
-		t.Fatalf("%+v, %v", st, err)
+		t.Fatalf("Verify = %+v, %v; want a pristine pending seed of member two (%s) in a cluster of two", st, err, id)
 	}
 	if err := seed.Release(st); err != nil {
 		t.Fatal(err)
@@ -187,7 +187,7 @@ func TestRescueBoots(t *testing.T) {
 	st, err := seed.Verify(spec.DataDir, "", true)
 	if err != nil || st.Pending || !st.Pristine || st.Self == nil || st.Self.Name != "two" || st.Self.PeerURLs[0] != right ||
 		st.Record.Kind != seed.RecordRescue {
-		t.Fatalf("%+v, %v", st, err)
+		t.Fatalf("Verify = %+v, %v; want a pristine released rescue of member two at %s", st, err, right)
 	}
 	two := start(t, spec.DataDir, "", "two", right, client)
 	if _, err := e.Server.Put(t.Context(), &etcdserverpb.PutRequest{Key: []byte("again"), Value: []byte("v")}); err != nil {

@@ -209,7 +209,7 @@ func TestOwnerOfDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		if st, ok := info.Sys().(*syscall.Stat_t); !ok || st.Uid != 232 || st.Gid != 233 || info.Mode().Perm() != mode {
-			t.Errorf("%s: %s, %+v", path, info.Mode(), info.Sys())
+			t.Errorf("%s has %s, %+v; want the mode %s and the owner 232:233", path, info.Mode(), info.Sys(), mode)
 		}
 	}
 	if status, stderr := as(t, helper{Spec: spec, Umask: 0o777, Do: stepPrepare}, nil); status != 0 {
@@ -367,7 +367,7 @@ func TestFedRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st, err := seed.Inspect(dir, ""); err != nil || !st.Fed || st.DBSize != int64(len(data)-sha256.Size) {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Inspect = %+v, %v; want a copied database of %d bytes", st, err, len(data)-sha256.Size)
 	}
 	// If a volume is too small, the error comes before the stream begins.
 	small := t.TempDir()

@@ -36,7 +36,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, _, _ string) {
 			t.Helper()
 			if len(st.Foreign) > 0 || len(st.Leftovers) > 0 {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want no foreign files and no leftovers", st)
 			}
 		}},
 		{name: "unknown .part directory", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
@@ -45,7 +45,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if !slices.Equal(st.Foreign, []string{data + "/member.part"}) || len(st.Leftovers) > 0 {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want member.part as the only foreign file, and no leftovers", st)
 			}
 		}},
 		{name: "empty skeleton", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
@@ -62,13 +62,13 @@ func TestInspect(t *testing.T) {
 				st.MemberID != 0x4036b1db24775ea0 || st.ClusterID != 0x64d937c925e41b58 || st.Segments != 1 || st.PackageDefault ||
 				!slices.Equal(st.Self.ClientURLs, []string{"http://127.0.0.1:23791"}) ||
 				st.Record == nil || st.Record.Kind != seed.RecordComputed {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v; want the pristine released seed of m1 of three, with etcd's IDs, its client URL and its metadata", st)
 			}
 			// Only its own entry has client URLs: if a member has some, etcd assumes that it
 			// has run.
 			for _, m := range st.Members {
 				if m.ID != st.MemberID && (len(m.ClientURLs) > 0 || m.Name == "") {
-					t.Errorf("%+v", m)
+					t.Errorf("got the other member %+v, want a name and no client URLs", m)
 				}
 			}
 		}},
@@ -95,7 +95,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, _, _ string) {
 			t.Helper()
 			if !st.LogAlone || st.Self == nil || st.Self.Name != "m1" || len(st.Members) != 3 {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want LogAlone with m1 of three members", st)
 			}
 		}},
 		{name: "a database without buckets beside a whole log", kind: seed.Valid, make: func(t *testing.T, data, wal string) {
@@ -106,7 +106,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, _, _ string) {
 			t.Helper()
 			if !st.LogAlone || st.Self == nil || len(st.Members) != 3 {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want LogAlone with this member and two others", st)
 			}
 			if err := seed.CheckLog(st); err != nil {
 				t.Error(err)
@@ -175,7 +175,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if st.Unused != data+"/member" {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want the member directory as Unused", st)
 			}
 		}},
 		{name: "a first start that was killed at once", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
@@ -190,7 +190,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if st.Unused != data+"/member" {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want the member directory as Unused", st)
 			}
 		}},
 		{name: "a first start that only looked whether it may write", kind: seed.Empty, make: func(t *testing.T, data, _ string) {
@@ -200,7 +200,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if st.Unused != data+"/member" || len(st.Foreign) > 0 {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want the member directory as Unused, and no foreign files", st)
 			}
 		}},
 		{
@@ -460,7 +460,7 @@ func TestInspect(t *testing.T) {
 			t.Helper()
 			if c := st.Compare(mustPlan(t, trio(data, "m1"))); c.SameMember || !slices.Equal(st.Removed,
 				[]types.ID{0x4036b1db24775ea0}) || c.StoredSelf.ID != 0x4036b1db24775ea0 {
-				t.Errorf("%+v, %+v", st, c)
+				t.Errorf("got %+v, %+v; want the stored member removed, and not the same as the plan's", st, c)
 			}
 		}},
 		{name: "learner", kind: seed.Valid, make: func(t *testing.T, data, _ string) {
@@ -471,7 +471,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if c := st.Compare(mustPlan(t, trio(data, "m1"))); !st.Self.IsLearner || !c.SameMember || !st.Pristine {
-				t.Errorf("%+v, %+v", st, c)
+				t.Errorf("got %+v, %+v; want the plan's member as a pristine learner", st, c)
 			}
 		}},
 		{name: "marks of ours emptied", kind: seed.Valid, make: func(t *testing.T, data, _ string) {
@@ -481,7 +481,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, _, _ string) {
 			t.Helper()
 			if !st.Pending {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want Pending", st)
 			}
 		}},
 		{name: "package's cluster of one", kind: seed.Valid, make: func(t *testing.T, data, _ string) {
@@ -493,7 +493,7 @@ func TestInspect(t *testing.T) {
 		}, check: func(t *testing.T, st *seed.State, data, _ string) {
 			t.Helper()
 			if c := st.Compare(mustPlan(t, trio(data, "m1"))); !st.PackageDefault || c.SameMember {
-				t.Errorf("%+v, %+v", st, c)
+				t.Errorf("got %+v, %+v; want PackageDefault, and another member than the plan's", st, c)
 			}
 		}},
 	} {
@@ -596,7 +596,7 @@ func TestUnusedMovedAside(t *testing.T) {
 		}
 	}
 	if st, err := seed.Inspect(data, ""); err != nil || st.Kind != seed.Valid || len(st.Foreign) != 2 {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Inspect = %+v, %v; want Valid with two foreign files", st, err)
 	}
 }
 

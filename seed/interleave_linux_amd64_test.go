@@ -270,7 +270,7 @@ func TestWithdrawalBesideRelease(t *testing.T) {
 					t.Errorf("hit %t, status %d: %s", got.hit, got.status, got.stderr)
 				}
 				if st, err := seed.Verify(run.Spec.DataDir, run.Spec.WALDir, true); err != nil || st.Kind != seed.Valid || st.Pending {
-					t.Errorf("%+v, %v", st, err)
+					t.Errorf("Verify = %+v, %v; want Valid and released", st, err)
 				}
 			})
 		}
@@ -295,7 +295,7 @@ func TestHalfGrowsWhole(t *testing.T) {
 		t.Errorf("hit %t, status %d: %s", got.hit, got.status, got.stderr)
 	}
 	if st, err := seed.Verify(spec.DataDir, spec.WALDir, true); err != nil || st.Kind != seed.Valid {
-		t.Errorf("%+v, %v", st, err)
+		t.Errorf("Verify = %+v, %v; want Valid", st, err)
 	}
 }
 

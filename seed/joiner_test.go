@@ -68,7 +68,7 @@ func TestJoiner(t *testing.T) {
 				t.Fatal(err)
 			}
 			if st.Kind != seed.Valid || !st.Pending || !st.Pristine || st.MemberID != 0xabcdef || st.ClusterID != 0xc0ffee || len(st.Members) != 3 {
-				t.Fatalf("%+v", st)
+				t.Fatalf("got %+v, want a pristine pending seed of member abcdef of three in cluster c0ffee", st)
 			}
 			if st.Self == nil || st.Self.Name != "m2" || !st.Self.IsLearner || len(st.Self.ClientURLs) == 0 || !st.Compare(p).SameMember {
 				t.Errorf("self: %+v", st.Self)
@@ -96,11 +96,11 @@ func TestJoinerGivenUp(t *testing.T) {
 	mustJoin(t, spec)
 	aside, err := withdraw(spec.DataDir, "")
 	if err != nil || len(aside) != 1 || !strings.HasPrefix(filepath.Base(aside[0]), "etcdinit-not-joined-") {
-		t.Fatalf("%v, %v", aside, err)
+		t.Fatalf("Withdraw = %v, %v; want one folder etcdinit-not-joined-*", aside, err)
 	}
 	st := mustInspect(t, spec)
 	if st.Kind != seed.Empty || len(st.Withdrawn) != 0 || !slices.Equal(seed.NotJoinedDirs(st), aside) {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Empty with %v as not joined, and nothing withdrawn", st, aside)
 	}
 	mustJoin(t, spec)
 }
@@ -117,13 +117,13 @@ func TestJoinerLearnsMembers(t *testing.T) {
 		return tx.Bucket([]byte("members")).Put([]byte("abc"), []byte(`{"id":2748,"peerURLs":["http://m1:2380"],"name":"m1"}`))
 	})
 	if st := mustInspect(t, spec); st.Kind != seed.Valid || st.MemberID != p.MemberID {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want valid data of member %s", st, p.MemberID)
 	}
 	if err := os.Remove(filepath.Join(spec.DataDir, "member", "etcdinit-seed.json")); err != nil {
 		t.Fatal(err)
 	}
 	if st := mustInspect(t, spec); st.Kind != seed.Broken { // nothing says to which member the database belongs
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Broken", st)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestNewJoinerRefuses(t *testing.T) {
 		j := joinedAs(mustPlan(t, spec))
 		spoil(&j)
 		if _, err := seed.NewJoiner(spec, j); kindOf(err) != seed.Invalid {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error of the kind Invalid", name, err)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestJoinerRecordIsChecked(t *testing.T) {
 	}
 	write(t, path, strings.Replace(string(text), `"id": "abcdef"`, `"id": "abcde"`, 1))
 	if st := mustInspect(t, spec); st.Kind != seed.Broken || !strings.Contains(st.Reason, "members do not have its own") {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Broken because the members lack this one", st)
 	}
 }
 

@@ -56,6 +56,6 @@ func TestPastJSON(t *testing.T) {
 	}
 	var again seed.Past
 	if err = json.Unmarshal(text, &again); err != nil || again != past {
-		t.Errorf("%+v, %v", again, err)
+		t.Errorf("the JSON is read back as %+v, %v; want %+v", again, err, past)
 	}
 }

@@ -34,7 +34,7 @@ func TestUnreadableFiles(t *testing.T) {
 	broken := func(t *testing.T, spec seed.Spec, path string) {
 		t.Helper()
 		if st := mustInspect(t, spec); st.Kind != seed.Broken || !strings.Contains(st.Reason, path) {
-			t.Errorf("%s: %s", st.Kind, st.Reason)
+			t.Errorf("got %s: %s; want Broken because of %s", st.Kind, st.Reason, path)
 		}
 	}
 	seeded := func(name string) func(*testing.T, seed.Spec) string {
@@ -54,7 +54,7 @@ func TestUnreadableFiles(t *testing.T) {
 			t.Helper()
 			st := mustInspect(t, spec)
 			if st.Kind != seed.Valid || !strings.Contains(st.RecordProblem, path) {
-				t.Errorf("%s: %s", st.Kind, st.RecordProblem)
+				t.Errorf("got %s: %s; want Valid with a problem in %s", st.Kind, st.RecordProblem, path)
 			}
 			if err := seed.Confirm(st); err != nil {
 				t.Error(err)

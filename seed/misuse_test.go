@@ -106,7 +106,7 @@ func TestUnreleaseRefuses(t *testing.T) {
 				t.Error("the directory has changed")
 			}
 			if st := mustInspect(t, spec); st.Kind != seed.Valid || st.Pending {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want Valid and released", st)
 			}
 		})
 	}

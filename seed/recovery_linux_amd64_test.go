@@ -103,7 +103,7 @@ func settles(t *testing.T, spec seed.Spec, old []byte) {
 	}
 	if st.Kind != seed.Valid || st.Rebirth != "" || len(st.Leftovers) > 0 || st.Record == nil || st.Record.Restored == nil ||
 		st.Record.Restored.Rebirth == nil {
-		t.Fatalf("%+v", st)
+		t.Fatalf("got %+v, want a finished recovery with its metadata, and no leftovers", st)
 	}
 	aside, log := filepath.Join(spec.DataDir, "etcdinit-before-rebirth-abc"), "member/wal/"+firstSegment
 	if spec.WALDir != "" {
@@ -141,7 +141,7 @@ func TestSettle(t *testing.T) {
 			t.Errorf("an empty disk: %v, %v", aside, err)
 		}
 		if st := mustInspect(t, spec); st.Kind != seed.Valid {
-			t.Errorf("%+v", st)
+			t.Errorf("got %+v, want Valid", st)
 		}
 
 		_, spec = arrange(t, layout)
@@ -245,7 +245,7 @@ func TestCopyKeepsTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := seed.ReadSnapshot(t.Context(), path, false, nil); err != nil || !s.Verified || s.Revision != 3 {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("ReadSnapshot = %+v, %v; want a verified snapshot at revision 3", s, err)
 	}
 	if !slices.Equal(tree0, tree(t, filepath.Join(dir, "member"))) {
 		t.Error("the data themselves were written to")
@@ -394,7 +394,7 @@ func TestLeftoverCopyIsRemoved(t *testing.T) {
 			c.Dir: false, snapshot: true, filepath.Join(spec.DataDir, rebirthDir, ".etcdinit-seed-0123456789abcdef"): true,
 		} {
 			if _, err := os.Stat(path); (err == nil) != want {
-				t.Errorf("%s: %v", path, err)
+				t.Errorf("Stat(%s) = %v; want it to exist: %t", path, err, want)
 			}
 		}
 	}
@@ -444,7 +444,7 @@ func TestRebirthGivenUp(t *testing.T) {
 				t.Errorf("%s: after a run of the old etcd, removed: %t", name, !left)
 			}
 			if st := mustInspect(t, spec); st.Kind != seed.Valid || (st.Rebirth != "") != (name == "bound") {
-				t.Errorf("%s: %+v", name, st)
+				t.Errorf("%s: got %+v; want Valid, and a recovery beside it only if that was committed", name, st)
 			}
 		}
 	}

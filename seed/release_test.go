@@ -42,7 +42,7 @@ func TestRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 		if info, err := os.Stat(markOf(p)); err != nil || info.Mode().Perm() != 0o600 {
-			t.Errorf("%v, %v", info, err)
+			t.Errorf("got %v, %v; want mode 0600", info, err)
 		}
 	})
 }
@@ -56,13 +56,13 @@ func TestReleaseFormat1(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now := mustInspect(t, spec); now.Pending || now.Kind != seed.Valid {
-		t.Errorf("%+v", now)
+		t.Errorf("got %+v, want Valid and released", now)
 	}
 	if err := seed.Unrelease(st); err != nil {
 		t.Fatal(err)
 	}
 	if now := mustInspect(t, spec); !now.Pending {
-		t.Errorf("%+v", now)
+		t.Errorf("got %+v, want Pending", now)
 	}
 	// A record has appeared: it is another seed.
 	write(t, filepath.Join(spec.DataDir, recordPath), "{}")
@@ -230,7 +230,7 @@ func TestWithdraw(t *testing.T) {
 			}
 			now := mustInspect(t, spec)
 			if now.Kind != seed.Empty || now.DiskID != "" || now.Unfinished || len(now.Leftovers)+len(now.Ignored) > 0 {
-				t.Errorf("%+v", now)
+				t.Errorf("got %+v, want Empty without a disk ID or any leftover", now)
 			}
 			if len(now.Withdrawn) != n+1 || !slices.Contains(now.Withdrawn, p.ClusterID) {
 				t.Errorf("withdrawn from %v, want %s among %d", now.Withdrawn, p.ClusterID, n+1)
@@ -282,7 +282,7 @@ func TestWithdrawRefuses(t *testing.T) {
 				root := filepath.Dir(spec.DataDir)
 				before := tree(t, root)
 				if aside, err := withdraw(spec.DataDir, spec.WALDir); kindOf(err) != tc.want || len(aside) > 0 {
-					t.Errorf("%v, %v", aside, err)
+					t.Errorf("Withdraw = %v, %v; want nothing moved, and an error of the kind %v", aside, err, tc.want)
 				}
 				if after := tree(t, root); !slices.Equal(before, after) {
 					t.Errorf("changed:\n%s\n%s", before, after)
@@ -321,10 +321,10 @@ func TestWithdrawAnother(t *testing.T) {
 		}
 		mustBear(t, spec)
 		if aside, err := seed.Withdraw(proven, nop); kindOf(err) != seed.Changed || len(aside) > 0 {
-			t.Errorf("%v, %v", aside, err)
+			t.Errorf("Withdraw = %v, %v; want nothing moved, and an error of the kind Changed", aside, err)
 		}
 		if st := mustInspect(t, spec); st.Kind != seed.Valid || !st.Pending {
-			t.Errorf("%+v", st)
+			t.Errorf("got %+v, want Valid and Pending", st)
 		}
 	})
 }
@@ -418,7 +418,7 @@ func TestUnfinished(t *testing.T) {
 			before := tree(t, root)
 			st := mustInspect(t, c.Spec)
 			if st.Kind != seed.Empty || len(st.Leftovers) == 0 || st.DiskID != "" || st.Unfinished == (tc.name == "the database settled, no log") {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v; want Empty with leftovers and no disk ID, and Unfinished unless the database had settled", st)
 			}
 			if !slices.Equal(before, tree(t, root)) {
 				t.Error("Inspect has changed the directory")
@@ -434,17 +434,17 @@ func TestUnfinished(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(st.Leftovers) > 0 || !slices.Equal(st.Foreign, c.wantAside) || st.Unfinished {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want no leftovers, nothing unfinished, and the foreign files %v", st, c.wantAside)
 			}
 			if tc.want == full {
 				wantNoDisk(t, c.Spec)
 				if st.Kind != seed.Valid || st.ClusterID != p.ClusterID || !st.Pending || st.Record.DiskID != c.id {
-					t.Errorf("%+v", st)
+					t.Errorf("got %+v, want a pending seed of cluster %s on disk %s", st, p.ClusterID, c.id)
 				}
 				return
 			}
 			if st.Kind != seed.Empty || st.DiskID != c.id {
-				t.Errorf("%+v", st)
+				t.Errorf("got %+v, want Empty with the disk ID %s", st, c.id)
 			}
 			mustBearOn(t, c.Spec, c.id, "b")
 		})
@@ -482,11 +482,11 @@ func TestSettled(t *testing.T) {
 	rename(t, other.DataDir+"/member", filepath.Join(spec.DataDir, diskDir, string(d), "member"))
 	mustApplyBeside(t, spec)
 	if removed, err := seed.Clean(spec.DataDir, ""); err != nil || len(removed) != 1 {
-		t.Errorf("%v, %v", removed, err)
+		t.Errorf("Clean = %v, %v; want one removed path", removed, err)
 	}
 	wantNoDisk(t, spec)
 	if st := mustInspect(t, spec); st.Kind != seed.Valid || st.Record.Kind != seed.RecordComputed || len(st.Leftovers) > 0 {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want a valid seed with a computed cluster ID, and no leftovers", st)
 	}
 }
 

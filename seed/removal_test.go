@@ -59,7 +59,7 @@ func TestNoteRemovalLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		if st := mustInspect(t, spec); st.Kind != seed.Empty || st.Removal != nil {
-			t.Errorf("%q: %+v", text, st)
+			t.Errorf("%q: got %+v, want Empty without a noted removal", text, st)
 		}
 	}
 	mustJoin(t, spec)
@@ -67,12 +67,12 @@ func TestNoteRemovalLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st := mustInspect(t, spec); !slices.Contains(st.Leftovers, path) || st.Kind != seed.Valid {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Valid with the leftover %s", st, path)
 	}
 	if removed, err := seed.Clean(spec.DataDir, ""); err != nil || !slices.Equal(removed, []string{path}) {
 		t.Errorf("cleaned %q, %v", removed, err)
 	}
 	if st := mustInspect(t, spec); st.Kind != seed.Valid || len(st.Leftovers) > 0 {
-		t.Errorf("%+v", st)
+		t.Errorf("got %+v, want Valid without leftovers", st)
 	}
 }

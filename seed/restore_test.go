@@ -372,12 +372,12 @@ func TestDamagedPages(t *testing.T) {
 		_, rerr := seed.ReadSnapshot(t.Context(), path, false, nil)
 		_, serr := seed.ReadStream(t.Context(), source(bad), t.TempDir())
 		if err := seed.CheckSnapshot(bytes.NewReader(bad), int64(len(bad))); (err == nil) != (name == "nothing") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: CheckSnapshot = %v; want an error exactly if a page is damaged", name, err)
 		}
 		for _, err := range []error{err, rerr, serr} {
 			if (err == nil) != (name == "nothing") ||
 				err != nil && (kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), `bucket "`)) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v; want an Invalid error that names the bucket exactly if a page is damaged", name, err)
 			}
 		}
 	}
@@ -410,7 +410,7 @@ func TestStageAgain(t *testing.T) {
 	staged := func() []string {
 		st, err := seed.Inspect(spec.DataDir, "")
 		if err != nil || st.Kind != seed.Empty {
-			t.Fatalf("%+v, %v", st, err)
+			t.Fatalf("Inspect = %+v, %v; want Empty", st, err)
 		}
 		return st.Staged
 	}
@@ -516,7 +516,7 @@ func TestReadSnapshot(t *testing.T) {
 	c, err := seed.ReadSnapshot(t.Context(), path, false, nil)
 	if err != nil || c.Revision != revision || c.Keys != 20 || c.Size != int64(len(data)-32) || len(c.Members) != 1 ||
 		c.File != fmt.Sprintf("%x", sha256.Sum256(data)) {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("ReadSnapshot = %+v, %v; want revision %d, 20 keys, one member, and the file's size and checksum", c, err, revision)
 	}
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, data) {
 		t.Error("the snapshot was written to", err)

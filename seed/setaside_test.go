@@ -41,7 +41,7 @@ func TestSetAside(t *testing.T) {
 				t.Fatal(err)
 			}
 			if st := mustInspect(t, spec); st.Kind != seed.Empty {
-				t.Fatalf("%s: %s", st.Kind, st.Reason)
+				t.Fatalf("got %s: %s; want Empty", st.Kind, st.Reason)
 			}
 			moved := seed.Spec{DataDir: aside[0]}
 			if separate {

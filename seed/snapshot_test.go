@@ -58,7 +58,7 @@ func TestSnapshotAlarmsAndSum(t *testing.T) {
 	fileSum, dbSum := fmt.Sprintf("%x", sha256.Sum256(data)), hex.EncodeToString(data[len(data)-sha256.Size:])
 	for name, c := range map[string]*seed.Content{"read": read, "staged": &staged.Content, "reused": &reused.Content} {
 		if !slices.Equal(c.Alarms, []string{"CORRUPT", "NOSPACE"}) || c.SHA256 != dbSum || c.FileSum() != fileSum {
-			t.Errorf("%s: %+v", name, *c)
+			t.Errorf("%s: got %+v; want the alarms CORRUPT and NOSPACE, and the checksums %s and %s", name, *c, dbSum, fileSum)
 		}
 		if !strings.Contains(c.String(), fileSum[:12]) {
 			t.Errorf("%s: %s lacks the sum %s", name, c, fileSum)

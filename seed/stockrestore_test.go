@@ -97,7 +97,7 @@ func TestMembersAfterRestoreByEtcdctl34(t *testing.T) {
 			edit(t, spec.DataDir, func(tx *bolt.Tx) error { return tt.change(tx, plan.MemberID) })
 			st := mustInspect(t, spec)
 			if st.Kind != tt.want {
-				t.Fatalf("%s: %s", st.Kind, st.Reason)
+				t.Fatalf("got %s: %s; want %s", st.Kind, st.Reason, tt.want)
 			}
 			sameID := func(a, b seed.Member) bool { return a.ID == b.ID }
 			if st.Kind == seed.Valid && (st.Self == nil || len(st.Removed) > 0 || !slices.EqualFunc(st.Members, plan.Members, sameID)) {

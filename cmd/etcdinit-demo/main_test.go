@@ -26,7 +26,7 @@ func TestDemo(t *testing.T) {
 			var out strings.Builder
 			args := []string{"--members", strconv.Itoa(members), "--peer-port", freePort(t), "--client-port", freePort(t)}
 			if err := run(t.Context(), args, &out); err != nil {
-				t.Fatalf("%v\n%s", err, out.String())
+				t.Fatalf("the demo failed: %v\n%s", err, out.String())
 			}
 			for _, want := range []string{
 				"discovery-srv: demo.example",
@@ -69,7 +69,7 @@ func TestStories(t *testing.T) {
 	err := run(t.Context(), []string{"--lose-disk", "--grow", "--restore", "--peer-port", freePort(t), "--client-port", freePort(t)},
 		&out)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out.String())
+		t.Fatalf("the story failed: %v\n%s", err, out.String())
 	}
 	rest := out.String()
 	for _, want := range []string{

@@ -81,7 +81,7 @@ func TestPluginsReadmePod(t *testing.T) {
 	build := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(page.All("sh image")[0].Text, "bin/image", dir, 1))
 	build.Dir = "../.."
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the plugin does not build: %v\n%s", err, out)
 	}
 	var hosts strings.Builder
 	for i, alias := range p.Spec.HostAliases {
@@ -105,7 +105,7 @@ func TestPluginsReadmePod(t *testing.T) {
 		}
 		cp := copier.Command
 		if out, err := exec.Command(cp[0], filepath.Join(dir, cp[1]), copier.onNode(t, node, cp[2])).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("the pod's copy command failed: %v\n%s", err, out)
 		}
 		args := slices.Concat(initer.Args, []string{"--self-ip=" + addr, "--timeout=1m", "--plugin-dir=" + pluginDir})
 		for j, arg := range args {
@@ -128,7 +128,7 @@ func TestPluginsReadmePod(t *testing.T) {
 	for _, cmd := range inits {
 		running.Go(func() {
 			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v: %v\n%s", cmd.Args, err, out)
+				t.Errorf("%v failed: %v\n%s", cmd.Args, err, out)
 			}
 		})
 	}

@@ -33,7 +33,7 @@ func TestPluginsReadme(t *testing.T) {
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s\n%s", err, script.String(), out)
+		t.Fatalf("the page's commands failed: %v\n%s\n%s", err, script.String(), out)
 	}
 	for _, want := range []string{
 		"members  1.0", // plugins

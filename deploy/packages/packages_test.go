@@ -56,7 +56,7 @@ func preremove(t *testing.T, files map[string]string, args ...string) string {
 	cmd.Env = append(os.Environ(), "DPKG_ROOT="+root)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the removal script failed: %v\n%s", err, out)
 	}
 	return string(out)
 }
@@ -98,7 +98,7 @@ func TestRemovalNamesDependentFiles(t *testing.T) {
 func TestUpgradeDoesNotWarn(t *testing.T) {
 	for _, args := range [][]string{{"upgrade", "1.4.0-1"}, {"failed-upgrade", "1.3.0-1"}, {"1"}} {
 		if out := preremove(t, dependentFiles(t), args...); out != "" {
-			t.Errorf("%q: %s", args, out)
+			t.Errorf("with %q, the script printed %q, want nothing", args, out)
 		}
 	}
 }

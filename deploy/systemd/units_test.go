@@ -65,7 +65,7 @@ func shell(t *testing.T, unit, file string, env ...string) string {
 	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", script)
 	cmd.Env = append(env, "PATH="+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
+		t.Fatalf("%s failed: %v\n%s", script, err, out)
 	}
 	data, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {

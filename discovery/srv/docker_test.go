@@ -18,7 +18,7 @@ func TestDockerDNS(t *testing.T) {
 		}
 		err = docker(pass, &discovery.Error{Kind: discovery.Retry, Msg: "NXDOMAIN"})
 		if got := strings.Contains(err.Error(), "dns://ALIAS:2380"); got != want {
-			t.Errorf("%s: %v", server, err)
+			t.Errorf("%s: got %v; want the hint for an alias: %t", server, err, want)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func FuzzRecords(f *testing.F) {
 		}
 		p, ok := made.(*provider)
 		if !ok {
-			t.Fatalf("%T", made)
+			t.Fatalf("New returned a %T, want a *provider", made)
 		}
 		peers, err := p.peers(resolve.Answer{Name: "_etcd-server._tcp.example.com", Type: dns.TypeSRV, Outcome: resolve.Found, Records: m.Answer})
 		var e *discovery.Error

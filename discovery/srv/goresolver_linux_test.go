@@ -70,7 +70,7 @@ func runHost(t *testing.T, seed int) {
 	case cmd.ProcessState == nil, strings.Contains(string(out), noNamespace):
 		t.Skipf("no namespaces here: %v\n%s", err, out)
 	case err != nil:
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the child process failed: %v\n%s", err, out)
 	}
 }
 

@@ -153,7 +153,7 @@ func (l *life) fillQuota() {
 	var r report
 	out := l.operator.WantStatus(34, l.etcdinit, l.args("members", "-o", "json")...).Stdout
 	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Alarms) != 1 {
-		l.t.Fatalf("%v: %s", err, out)
+		l.t.Fatalf("want one alarm, got %v: %s", err, out)
 	}
 	l.shell("unset ETCDCTL_USER ETCDCTL_PASSWORD\nPATH=" + filepath.Dir(l.etcdinit) + ":$PATH\n" + strings.Join(r.Alarms[0].Commands, "\n"))
 }

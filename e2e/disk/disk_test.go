@@ -67,7 +67,7 @@ func (m *member) send(method, path, contentType, body string) {
 	m.must(err)
 	defer response.Body.Close()
 	if response.StatusCode >= 300 {
-		m.t.Fatalf("%s %s: %s", method, path, response.Status)
+		m.t.Fatalf("%s %s: got %s, want success", method, path, response.Status)
 	}
 }
 
@@ -90,7 +90,7 @@ func (m *member) accepted(what string) {
 	m.t.Helper()
 	_, err := seed.Verify(m.data, "", true)
 	if err = errors.Join(err, seed.CheckLog(m.inspect())); err != nil {
-		m.t.Fatalf("%s: %v", what, err)
+		m.t.Fatalf("%s: got %v, want no error", what, err)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestHasV2Data(t *testing.T) {
 			want := func(what string, has bool) {
 				t.Helper()
 				if got, err := seed.HasV2Data(m.inspect()); got != has || err != nil {
-					t.Errorf("%s: %t, %v", what, got, err)
+					t.Errorf("%s: HasV2Data = %t, %v; want %t", what, got, err, has)
 				}
 			}
 			p := m.run("--enable-v2", "--snapshot-count=2")

@@ -49,7 +49,7 @@ func output(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
 	if len(out) == 0 {
-		t.Fatalf("%s %q: %v", program, args, err)
+		t.Fatalf("%s %q printed nothing: %v", program, args, err)
 	}
 	return string(out)
 }

@@ -33,7 +33,7 @@ func newSuite(t *testing.T) *suite {
 	t.Helper()
 	s := &suite{etcdinit: filepath.Join(t.TempDir(), "etcdinit"), ca: certtest.NewAuthority(t, "ca")}
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", s.etcdinit, "../../cmd/etcdinit").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("etcdinit does not build: %v\n%s", err, out)
 	}
 	s.ca.Issue("own", certtest.Loopback())
 	s.ca.Revoke("none.crl", false)

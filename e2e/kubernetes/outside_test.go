@@ -170,7 +170,7 @@ func fetch(t *testing.T, client *http.Client, endpoint string) string {
 	}
 	var got struct{ Kvs []struct{ Value string } }
 	if err := answer(client, req, &got); err != nil {
-		t.Errorf("%s: %v", endpoint, err)
+		t.Errorf("the request to %s failed: %v", endpoint, err)
 		return ""
 	}
 	if len(got.Kvs) != 1 {

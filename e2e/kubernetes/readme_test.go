@@ -46,7 +46,7 @@ func (p *page) run(t *testing.T, title string, n int) string {
 	p.used[title+string(rune('0'+n))] = true
 	out, err := sh(t, p.blocks[title][n])
 	if err != nil {
-		t.Fatalf("%s, %q: %v", p.path, title, err)
+		t.Fatalf("%s: the commands of %q failed: %v", p.path, title, err)
 	}
 	return out
 }

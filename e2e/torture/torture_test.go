@@ -205,7 +205,7 @@ func judge(t *testing.T, v *verdict) {
 		return
 	}
 	for _, f := range v.findings {
-		t.Errorf("%s: %s", f.kind, f.text)
+		t.Errorf("finding %s: %s", f.kind, f.text)
 	}
 	t.Logf("again: ETCDINIT_TORTURE_SEED=%d\n%s%s", v.s.seed, v.s, strings.Join(v.log, "\n"))
 }

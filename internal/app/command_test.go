@@ -59,7 +59,7 @@ func runInstead(t *testing.T, a *app, name string, args []string, action cli.Act
 	cmd.run = action
 	cmd.flags = append(cmd.flags, flags...)
 	if err := a.program(commands).RunContext(t.Context(), a.args); err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("%s: got %v, want no error", name, err)
 	}
 }
 

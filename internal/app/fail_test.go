@@ -38,7 +38,7 @@ func TestFail(t *testing.T) {
 		}
 		if got.Msg+got.Message != "init: refusing to seed" || got.Status != 42 || got.Reason != "cluster-runs" || len(got.Commands) != 2 ||
 			got.Facts.DataDir != "/d" {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v; want the refusal to seed with status 42, cluster-runs, two commands and the data directory /d", got)
 		}
 		if !slices.Equal(got.Details, []string{"cluster: e2", "Nothing was changed."}) || !slices.Equal(got.Hints, []string{"run:"}) {
 			t.Errorf("details %q, hints %q", got.Details, got.Hints)

@@ -42,7 +42,7 @@ func TestHelpFits100Columns(t *testing.T) {
 			var help, failure strings.Builder
 			status := Run(t.Context(), strings.Fields("etcdinit "+name+" "+flag), IO{Out: &help, Err: &failure})
 			if status != exit.Done && flag == "--help" { // A group of commands has no --help-all.
-				t.Errorf("%s %s: %s", name, flag, &failure)
+				t.Errorf("%s %s failed: %s", name, flag, &failure)
 			}
 			for line := range strings.SplitSeq(help.String(), "\n") {
 				if width := utf8.RuneCountInString(line); width > 100 && !flagLine.MatchString(line) {

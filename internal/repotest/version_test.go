@@ -37,7 +37,7 @@ func TestCloneBuildsTreeVersion(t *testing.T) {
 		cmd.Env = []string{"PATH=" + tools + ":" + os.Getenv("PATH"), "HOME=" + tools, "ETCDINIT_TOOLS_DIR=" + tools, "GOARCH=amd64"}
 		out, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
+			t.Fatalf("%s failed: %v\n%s", command, err, out)
 		}
 		return strings.TrimSpace(string(out))
 	}

@@ -179,7 +179,7 @@ func TestReference(t *testing.T) {
 		build := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../hosts")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("the plugin does not build: %v: %s", err, out)
 		}
 		file := write(t, "hosts",
 			"127.0.0.1 localhost\n192.0.2.10 etcd-a.example.org etcd-a\n192.0.2.11 etcd-b # second\n\n2001:db8::11 etcd-b\n192.0.2.12 web etcd-c\n")

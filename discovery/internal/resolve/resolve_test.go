@@ -348,7 +348,7 @@ func TestUseVC(t *testing.T) {
 			_, err = p.Ask(t.Context(), "a.example.com", dns.TypeA)
 		}
 		if err != nil {
-			t.Errorf("%s: %v", option, err)
+			t.Errorf("%s: got %v, want no error", option, err)
 		}
 	}
 }

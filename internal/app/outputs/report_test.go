@@ -95,7 +95,7 @@ func TestReportCutsDetails(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(data), err)
 	}
 	if got.Message != "m" || len(got.Details) < 25 || len(got.Hints) != 1 || len(got.Commands) != 1 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want the message m, at least 25 details, one hint and one command", got)
 	}
 }
 

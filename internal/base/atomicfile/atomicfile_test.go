@@ -23,7 +23,7 @@ func TestWriteFile(t *testing.T) {
 	info, err := os.Lstat(link)
 	data, rerr := os.ReadFile(target)
 	if err != nil || rerr != nil || info.Mode()&os.ModeSymlink == 0 || string(data) != "new" {
-		t.Errorf("%v, %v, %s, %q", err, rerr, info.Mode(), data)
+		t.Errorf("got %v, %v, mode %s and %q; want a link whose target contains \"new\"", err, rerr, info.Mode(), data)
 	}
 	if info, err := os.Stat(target); err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("mode %v, %v", info.Mode(), err)

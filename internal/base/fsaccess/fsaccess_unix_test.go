@@ -105,7 +105,7 @@ func TestPlanted(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := Planted(link); (err != nil) != tt.wantRefusal {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: Planted = %v; want a refusal: %t", tt.name, err, tt.wantRefusal)
 		}
 	}
 }

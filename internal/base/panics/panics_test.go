@@ -29,7 +29,7 @@ func TestPanicReachesTheCaller(t *testing.T) {
 			return nil
 		})
 		if e, ok := errors.AsType[*Error](err); !ok || e.Value != "broken" || !strings.Contains(e.Stack, "panics.crash") {
-			t.Errorf("%s: %#v", name, err)
+			t.Errorf("%s: got %#v, want the panic \"broken\" with the stack of crash", name, err)
 		}
 	}
 }

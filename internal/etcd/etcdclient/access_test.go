@@ -77,7 +77,7 @@ func wantConnects(t *testing.T, url string, a Access) {
 		t.Error(err)
 	}
 	if h, err := (&Peers{a}).Hash(t.Context(), Member{PeerURLs: []string{url}}, Latest); err != nil || h.Revision != 9 {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("Hash = %+v, %v; want revision 9", h, err)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestProxyVariablesAreIgnored(t *testing.T) {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		child.Env = append(os.Environ(), "TEST_BEHIND_PROXY=1", "HTTPS_PROXY="+proxy, "HTTP_PROXY="+proxy, "NO_PROXY=", "no_proxy=")
 		if out, err := child.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("the child process failed: %v: %s", err, out)
 		}
 		return
 	}
@@ -151,7 +151,7 @@ func TestHugeTLSFile(t *testing.T) {
 	}
 	for _, a := range []Access{{CAFile: path}, {CertFile: path, KeyFile: path}} {
 		if _, err := Open([]string{"https://" + freeport.Addr(t)}, a); !errors.Is(err, smallfile.ErrTooLarge) || ReasonOf(err) != Denied {
-			t.Errorf("%+v: %v", a, err)
+			t.Errorf("%+v: got %v, want a denial because the file is too large", a, err)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestList(t *testing.T) {
 		t.Errorf("a part of its URLs is another member: %v", m)
 	}
 	if m, ok := l.ByID(2); !ok || m.Started() || !l.Members[0].Started() {
-		t.Errorf("%v, %t", m, ok)
+		t.Errorf("ByID(2) = %v, %t; want an unstarted member after a started one", m, ok)
 	}
 	if v := l.Voters(); len(v) != 1 || v[0].ID != 1 || len(l.Members) != 2 {
 		t.Errorf("voters %v of %v", v, l.Members)
@@ -129,7 +129,7 @@ func TestHash(t *testing.T) {
 			Revision int64 `json:"revision"`
 		}
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || q.Revision != 2 || r.URL.Path != "/members/hashkv" {
-			t.Errorf("%s: %+v, %v", r.URL.Path, q, err)
+			t.Errorf("got a request to %s with %+v, %v; want /members/hashkv with revision 2", r.URL.Path, q, err)
 		}
 		w.WriteHeader(status)
 		if _, err := w.Write([]byte(answer)); err != nil {
@@ -145,7 +145,7 @@ func TestHash(t *testing.T) {
 	m := Member{Name: "a", PeerURLs: []string{"http://" + freeport.Addr(t), s.URL}}
 	h, err := p.Hash(t.Context(), m, 2)
 	if err != nil || h != (Hash{Hash: 3628877040, Revision: 2, CompactRevision: -1}) {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("Hash = %+v, %v; want 3628877040 at revision 2, never compacted", h, err)
 	}
 	for _, bad := range []struct {
 		status int

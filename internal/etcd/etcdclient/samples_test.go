@@ -113,7 +113,7 @@ func TestMetricsOfAnUnreachableMember(t *testing.T) {
 	_, errs["HasLeader"] = Access{}.HasLeader(t.Context(), url)
 	for request, err := range errs {
 		if ReasonOf(err) != Unreachable {
-			t.Errorf("%s: %v", request, err)
+			t.Errorf("%s: got %v, want the reason Unreachable", request, err)
 		}
 	}
 }

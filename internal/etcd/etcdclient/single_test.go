@@ -195,7 +195,7 @@ func TestUnixSocket(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s, err := c.Status(t.Context(), endpoint); err != nil || s.MemberID != 7 {
-			t.Errorf("%s: %+v, %v", endpoint, s, err)
+			t.Errorf("%s: Status = %+v, %v; want member 7", endpoint, s, err)
 		}
 		_ = c.Close()
 	}

@@ -98,7 +98,7 @@ func TestFilesAsEtcdReadsThem(t *testing.T) {
 		}
 		c, err := Load(path, nil, nil)
 		if err != nil {
-			t.Fatalf("%v\n%s", err, text)
+			t.Fatalf("Load refuses this file: %v\n%s", err, text)
 		}
 		reportDifferences(t, c, etcd)
 		checkResolvedByEtcd(t, c, etcd, path)

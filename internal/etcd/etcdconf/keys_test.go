@@ -180,7 +180,7 @@ func TestValues(t *testing.T) {
 			[]string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", variable(key) + "=" + strings.Trim(value, "[]'")})
 		for where, err := range map[string]error{":5: " + key: inFile, "variable " + variable(key): asVariable} {
 			if slices.Contains(right, line) && err != nil || slices.Contains(wrong, line) && (err == nil || !strings.Contains(err.Error(), where)) {
-				t.Errorf("%s: %v", line, err)
+				t.Errorf("%s: got %v; want an error that names %q only for a wrong value", line, err, where)
 			}
 		}
 	}
@@ -217,7 +217,7 @@ func TestVariables(t *testing.T) {
 	}
 	c, err := Load("", nil, []string{"ETCD_DATA_DIR=/d", "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_ENABLE_DISTRIBUTED_TRACING=on"})
 	if err != nil || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "etcd 3.6 to 3.8 do not start with it") {
-		t.Errorf("%v, %+v", err, c)
+		t.Errorf("got %v, %+v; want one warning about the minors that do not start", err, c)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestQuota(t *testing.T) {
 		}
 		for _, c := range []*Config{variables, file} {
 			if n, set := c.Quota(); n != 8<<30 || !set {
-				t.Errorf("%s: %d, %v", value, n, set)
+				t.Errorf("%s: Quota = %d, %v; want 8 GiB, true", value, n, set)
 			}
 		}
 	}
@@ -276,6 +276,6 @@ func TestEmptyPeerSection(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := embed.ConfigFromFile(file); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("etcd refuses this file: %v\n%s", err, out)
 	}
 }

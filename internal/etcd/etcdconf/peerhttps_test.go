@@ -13,7 +13,7 @@ func TestHTTPSHintNamesTheUpdate(t *testing.T) {
 			{Name: "data-dir", Value: t.TempDir()}, {Name: "peer-auto-tls", Value: "true"}, {Name: key, Value: "http://192.0.2.1:2380"},
 		}, nil)
 		if !strings.Contains(fmt.Sprint(err), "member update") {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("%s: got %v, want a hint with member update", key, err)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func TestKeysForAllowedNames(t *testing.T) {
 		}
 		// The other commands read this file.
 		if _, _, err := load(t, string(out), nil); err != nil {
-			t.Errorf("%q: %v", version, err)
+			t.Errorf("the file for etcd %q cannot be loaded: %v", version, err)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestAcceptsWhatEtcdAccepts(t *testing.T) {
 		"ETCD_ADVERTISE_CLIENT_URLS=http://0.0.0.0:2379": 1, "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://[::]:2380": 1,
 	} {
 		if c, _, err := load(t, "", nil, "ETCD_DATA_DIR=/d", variable); err != nil || len(c.Warnings) != warnings {
-			t.Errorf("%s: %+v, %v", variable, c, err)
+			t.Errorf("%s: got %+v, %v; want %d warnings", variable, c, err, warnings)
 		}
 	}
 }

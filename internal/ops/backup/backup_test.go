@@ -247,7 +247,7 @@ func TestWaitsForALeader(t *testing.T) {
 			}
 		}
 		if result := w.save(); result.Member != "c" {
-			t.Errorf("%+v", result)
+			t.Errorf("got %+v, want a snapshot of member c", result)
 		}
 	})
 }
@@ -341,7 +341,7 @@ func TestSkippedRunChangesNothing(t *testing.T) {
 	w.Policy = snapstore.Policy{MinAge: time.Hour, Keep: 1}
 	old, recent := w.plant(5*time.Hour, clusterID, 1), w.plant(time.Minute, clusterID, 2)
 	if result := w.save(); !result.Skipped || result.File.Name != recent || result.File.Size != 7 {
-		t.Errorf("%+v", result)
+		t.Errorf("got %+v, want a skipped run that names %s with 7 bytes", result, recent)
 	}
 	w.wantFiles(old, recent)
 }
@@ -446,7 +446,7 @@ func TestFailedDeletionIsReportedWithTheResult(t *testing.T) {
 	result, err := Save(t.Context(), w.Options)
 	clustertest.WantRefusal(t, err, exit.Config, "backup-not-pruned", "was saved", "not allowed to delete")
 	if result == nil || !slices.Equal(result.Deleted, []string{other}) {
-		t.Fatalf("%+v", result)
+		t.Fatalf("got %+v, want only %s deleted", result, other)
 	}
 	w.wantFiles(locked, result.File.Name)
 }

@@ -103,7 +103,7 @@ func TestRequireRestorable(t *testing.T) {
 			for _, skipped := range []bool{false, true} {
 				result, err := Save(t.Context(), w.Options)
 				if result == nil || result.Skipped != skipped || (result.Restorable == Yes) != (tt.want == "") {
-					t.Fatalf("%+v, %v", result, err)
+					t.Fatalf("Save = %+v, %v; want skipped: %t, restorable: %t", result, err, skipped, tt.want == "")
 				}
 				if tt.want == "" {
 					must(t, err)

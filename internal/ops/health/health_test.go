@@ -198,7 +198,7 @@ func TestShortTimeoutLeavesTimeForTheLocalList(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 		defer cancel()
 		if list, err := listMembers(ctx, withoutQuorum{}); err != nil || list.ClusterID != 1 {
-			t.Errorf("%+v, %v", list, err)
+			t.Errorf("listMembers = %+v, %v; want the list of cluster 1", list, err)
 		}
 	})
 }
@@ -221,7 +221,7 @@ func TestExpiredMemberIsNotTakenForDown(t *testing.T) {
 	cluster := expiredMember{expiry: s.Now.Add(-time.Hour)}
 	s.seen[0xc] = s.withDetails(t.Context(), cluster, s.list.Members[2], "")
 	if row := s.rows()[2]; row.State != Unreachable || !strings.Contains(row.Why, "expired") || !row.FirstExpiry().Equal(cluster.expiry) {
-		t.Errorf("%+v", row)
+		t.Errorf("got %+v, want an unreachable member whose certificate expired at %v", row, cluster.expiry)
 	}
 }
 
@@ -230,7 +230,7 @@ func TestRenamedHostHasBothNames(t *testing.T) {
 	s := healthySurvey()
 	s.list.Members[2].Name = "old"
 	if rows := s.rows(); rows[2].Name != "c" || rows[2].MemberName != "old" || rows[0].MemberName != "" {
-		t.Errorf("%+v", rows)
+		t.Errorf("got %+v; want only c to have another member name, old", rows)
 	}
 }
 

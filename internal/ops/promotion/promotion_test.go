@@ -42,7 +42,7 @@ func TestPromotionConditions(t *testing.T) {
 			t.Errorf("removed for its data: %+v", g)
 		}
 		if (got == PromoteGone) != !g.Listed || (got == PromoteDone) != (g.Listed && !g.Learner) {
-			t.Errorf("%d: %+v", got, g)
+			t.Errorf("got step %d for %+v; want PromoteGone exactly if unlisted, and PromoteDone exactly for a voter", got, g)
 		}
 		if got == PromoteNudge && g.Answers {
 			t.Errorf("given an entry, though it answers: %+v", g)
@@ -283,7 +283,7 @@ func TestPromoteInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("interrupted")) })
 	if _, err := run(ctx, t, f, 0, nil); err == nil || !strings.Contains(err.Error(), "interrupted while waiting for a promotion") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want an interrupted wait for a promotion", err)
 	}
 }
 

@@ -171,7 +171,7 @@ func TestIfNeededCountsTheDisksOfWaitingMembers(t *testing.T) {
 		r := Options{Node: n.config(t, labTime), Of: cluster}
 		runs.Go(func() {
 			if got := ifNeeded(t.Context(), r); !strings.HasPrefix(got, "skipped: enough members") {
-				t.Errorf("%s: %s", n.name, got)
+				t.Errorf("%s: got %q, want a skip because enough members are left", n.name, got)
 			}
 			n.serveEtcd(t, cluster)
 		})
@@ -198,7 +198,7 @@ func TestIfNeededRecoversAfterTheLastEtcdStops(t *testing.T) {
 				stop()
 			}
 			if got := ifNeeded(t.Context(), r); got != "recovered" {
-				t.Errorf("%s: %s", n.name, got)
+				t.Errorf("%s: got %q, want recovered", n.name, got)
 			}
 		})
 	}

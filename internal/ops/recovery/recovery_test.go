@@ -101,7 +101,7 @@ func wantReborn(t *testing.T, of *seed.Past, nodes ...*node) {
 	for _, n := range nodes {
 		s := n.state(t)
 		if s.Rebirth != "" || s.ClusterID == of.ClusterID || recoveredFrom(s) == nil || recoveredFrom(s).Of != *of {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: got %+v, want a finished recovery from %+v under a new cluster ID", n.name, s, *of)
 			continue
 		}
 		aside := "etcdinit-before-rebirth-" + of.ClusterID.String()
@@ -231,7 +231,7 @@ func TestRebirthCameLate(t *testing.T) {
 	clustertest.WantRefusal(t, err, exit.Foreign, "changed-since-rebirth", "an etcd has run on them since")
 	for _, command := range exit.Refusal(err).Commands {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
-			t.Errorf("%s: %v: %s", command, err, out)
+			t.Errorf("the printed command %s failed: %v: %s", command, err, out)
 		}
 	}
 	if s := n.state(t); s.Kind != seed.Empty || s.Rebirth != "" {
@@ -260,7 +260,7 @@ func TestAtLeast(t *testing.T) {
 	}
 	for _, n := range nodes {
 		if s := n.state(t); s.ClusterID != of.ClusterID || s.Rebirth != "" {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: got %+v, want the old cluster and no recovery", n.name, s)
 		}
 	}
 }
@@ -351,7 +351,7 @@ func TestCanRestart(t *testing.T) {
 		}
 		r, _ := Summarize(all)
 		if r.Moved = moved(all, voters, at("xyz"), at(tt.hosts)); r.CanRestart() != tt.want {
-			t.Errorf("%s: %+v", tt.name, r)
+			t.Errorf("%s: CanRestart of %+v = %t, want %t", tt.name, r, !tt.want, tt.want)
 		}
 	}
 }

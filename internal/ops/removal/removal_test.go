@@ -252,7 +252,7 @@ func TestResolve(t *testing.T) {
 		targets, err := resolve([]string{tt.arg}, list, tt.peers)
 		if err != nil {
 			if string(err.Reason) != tt.reason {
-				t.Errorf("%s: %v", tt.arg, err)
+				t.Errorf("%s: got the reason %q (%v), want %q", tt.arg, err.Reason, err, tt.reason)
 			}
 			continue
 		}

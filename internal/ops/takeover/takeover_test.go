@@ -120,7 +120,7 @@ func TestRescueLateStart(t *testing.T) {
 			}
 			if tt.why == "" {
 				if err != nil || state.Kind != seed.Valid || state.MemberID != s.as {
-					t.Errorf("%v, %+v", err, state)
+					t.Errorf("got %v, %+v; want valid data of member %v", err, state, s.as)
 				}
 				return
 			}
@@ -237,7 +237,7 @@ func TestRescueAsks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if pre.Quorum != tt.quorum || pre.Unseen != tt.unseen || pre.Peers != tt.peers {
-			t.Errorf("%s: %+v", name, pre)
+			t.Errorf("%s: got %+v; want quorum %v, unseen %v, peers %v", name, pre, tt.quorum, tt.unseen, tt.peers)
 		}
 		holds := !slices.ContainsFunc(pre.Conditions(), func(c Condition) bool { return !c.OK })
 		if want := !tt.quorum && tt.unseen && tt.peers; holds != want {

@@ -117,7 +117,7 @@ func TestAddressStoredUnderTheName(t *testing.T) {
 	res := n.start(t).ok()
 	if len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0],
 		" etcdctl member update "+n.state(t).MemberID.String()+" --peer-urls="+l.peerURL("m1")) {
-		t.Errorf("%q", res.Warnings)
+		t.Errorf("got the warnings %q, want one with the command member update", res.Warnings)
 	}
 }
 

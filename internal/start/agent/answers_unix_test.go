@@ -151,7 +151,7 @@ func TestFoundIsConfirmed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := a.inspectDisk(); err != nil || a.disk != decision.DiskPending {
-		t.Fatalf("%s, %v", a.disk, err)
+		t.Fatalf("got %s, %v; want a pending disk", a.disk, err)
 	}
 	if err := a.find(t.Context()); err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ func TestFirstBoot(t *testing.T) {
 				r, s := results[n.name], n.state(t)
 				if r.Action != Seeded || r.Name != n.name || r.MemberID != n.id(t) || r.ClusterID != record.ClusterID.String() ||
 					r.DataDir != n.data || len(r.Members) != size {
-					t.Errorf("%s: %+v", n.name, r)
+					t.Errorf("%s: got %+v, want its own seed in cluster %s of %d members", n.name, r, record.ClusterID, size)
 				}
 				if len(r.Warnings) > 0 || len(r.Spans) == 0 || !strings.HasPrefix(r.Message, "seeded "+n.name) {
 					t.Errorf("%s: message %q, warnings %q, spans %v", n.name, r.Message, r.Warnings, r.Spans)
@@ -219,7 +219,7 @@ func TestPlansDiffer(t *testing.T) {
 	rb.sees("m1: plans another cluster", "+m3=", "-m4=")
 	for _, n := range []*node{a, b} {
 		if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: got %+v, want an empty disk without an ID", n.name, s)
 		}
 	}
 }

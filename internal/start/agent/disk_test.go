@@ -193,7 +193,7 @@ func TestReleasedThenOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := a.release(decision.Outcome{}); err != nil || a.disk != decision.DiskReleased {
-		t.Fatalf("%v, %s", err, a.disk)
+		t.Fatalf("got %v, %s; want a released disk", err, a.disk)
 	}
 	other := newLab(t, 2).node(t, "m1")
 	other.commit(t, labRoster(t, []*node{other}, map[string]seed.DiskID{"m2": someDisk("b")}))

@@ -128,7 +128,7 @@ func TestFeedThrowsAway(t *testing.T) {
 			}
 			s := n.state(t)
 			if want := tt.name != "every copy is damaged"; s.Fed != want || s.MemberID != joined.Self.ID || len(s.Staged)+len(s.Leftovers) > 0 {
-				t.Errorf("%+v", s)
+				t.Errorf("got %+v; want member %s without leftovers, copied: %t", s, joined.Self.ID, want)
 			}
 			a.join.copyTried = false // as in the next run
 			if a.joinNode().WantsCopy == s.Fed {

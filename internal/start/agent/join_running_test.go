@@ -232,7 +232,7 @@ func TestBornElsewhere(t *testing.T) {
 		l.serve(t, l.ip(2), fakeEtcd(committed.ClusterID, func() []listed { return nodes[0].list(t, "m2") }))
 		l.serve(t, l.ip(3), fakeAgent(fixedAnswer(committed)))
 		if res := nodes[0].start(t).ok(); res.Action != Seeded || res.ClusterID != committed.ClusterID {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want a seed of cluster %v", res, committed.ClusterID)
 		}
 	})
 }
@@ -376,7 +376,7 @@ func TestWithdraw(t *testing.T) {
 		for _, n := range nodes[:2] {
 			aside, err := Withdraw(t.Context(), n.config(t, limit(labTime)).Node)
 			if err != nil || len(aside) != 1 || !strings.HasPrefix(aside[0], n.data) {
-				t.Fatalf("%s: %q, %v", n.name, aside, err)
+				t.Fatalf("%s: Withdraw = %q, %v; want one folder in the data directory", n.name, aside, err)
 			}
 			if old, err := seed.Inspect(aside[0], ""); err != nil || !old.Pending || !old.Record.Roster.Equal(r) {
 				t.Errorf("what was moved aside is %+v, %v", old, err)
@@ -472,7 +472,7 @@ func TestDryRun(t *testing.T) {
 	want := func(t *testing.T, res *Result, err error, action Action, words ...string) {
 		t.Helper()
 		if err != nil || res.Action != action {
-			t.Fatalf("%+v, %v", res, err)
+			t.Fatalf("got %+v, %v; want the action %v", res, err, action)
 		}
 		for _, w := range words {
 			if !strings.Contains(res.Message, w) {
@@ -586,7 +586,7 @@ func TestCheck(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if warnings, err := check(t, begin(t)); err != nil || len(warnings) > 0 {
-				t.Errorf("%q, %v", warnings, err)
+				t.Errorf("got %q, %v; want no warning", warnings, err)
 			}
 		})
 	}
@@ -603,7 +603,7 @@ func TestCheck(t *testing.T) {
 		n := released(t)
 		n.dns("m1", n.lab.ip(9))
 		if warnings, err := check(t, n); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "no peer has a local address") {
-			t.Errorf("%q, %v", warnings, err)
+			t.Errorf("got %q, %v; want one warning that no peer has a local address", warnings, err)
 		}
 	})
 	t.Run("a copy", func(t *testing.T) {
@@ -626,7 +626,7 @@ func TestProbe(t *testing.T) {
 	n.serve(t, nodes[2].ip, fakeEtcd("c9", func() []listed { return n.list(t, "m3") }))
 	found, view, err := Probe(t.Context(), n.config(t).Node)
 	if err != nil || found.Peer().Name != "m1" || len(view.Peers) != 3 {
-		t.Fatalf("%+v, %+v, %v", found, view, err)
+		t.Fatalf("Probe = %+v, %+v, %v; want m1 and three peers", found, view, err)
 	}
 	for i := range view.Peers {
 		p := &view.Peers[i]

@@ -400,7 +400,7 @@ func allOK(t *testing.T, list []*running) {
 		select {
 		case r := <-failed:
 			if r.err != nil {
-				t.Fatalf("%s: %v", r.n.name, r.err)
+				t.Fatalf("%s failed: %v", r.n.name, r.err)
 			}
 		case <-time.After(labTime):
 			for _, r := range list {
@@ -416,7 +416,7 @@ func (r *running) ok() *Result {
 	r.t.Helper()
 	res, err := r.end()
 	if err != nil {
-		r.t.Fatalf("%s: %v", r.n.name, err)
+		r.t.Fatalf("%s failed: %v", r.n.name, err)
 	}
 	return res
 }

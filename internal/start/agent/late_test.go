@@ -191,7 +191,7 @@ func TestSwapped(t *testing.T) {
 		t.Parallel()
 		n := released(t)
 		if res := n.start(t, called("m2"), limit(labTime)).ok(); res.Name != "m1" || res.Action != Kept {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the data of m1 kept", res)
 		}
 	})
 	t.Run("the records are swapped while it waits for others", func(t *testing.T) {

@@ -170,7 +170,7 @@ func TestStaleList(t *testing.T) {
 		// This start has its list elsewhere, so it would not find the cluster after a removal.
 		_, err = b.start(t).end()
 		if e := exit.Refusal(err); e == nil || len(e.Commands) > 0 || !strings.Contains(strings.Join(e.Hints, ""), "--if-running=replace") {
-			t.Errorf("%+v", e)
+			t.Errorf("got %+v, want a refusal with a hint for --if-running=replace and no command", e)
 		}
 	})
 }

@@ -90,10 +90,10 @@ func TestRows(t *testing.T) {
 	refused := barrier.ProbeResult{Detail: "connection refused"}
 	first := look(map[string]barrier.ProbeResult{"b": refused, "c": {Trust: barrier.BadCert, Detail: "it is for d"}})
 	if r := first["b"]; r.URL != "http://b.example.org:2380" || r.State != "unreachable" || r.Why != "connection refused" || r.Since.IsZero() {
-		t.Errorf("b: %+v", r)
+		t.Errorf("b has the row %+v; want its URL, unreachable, connection refused and a time", r)
 	}
 	if r := first["c"]; r.State != "bad certificate" || r.Why != "it is for d" {
-		t.Errorf("c: %+v", r)
+		t.Errorf("c has the row %+v, want a bad certificate that is for d", r)
 	}
 	time.Sleep(2 * time.Millisecond)
 	second := look(map[string]barrier.ProbeResult{"b": {Detail: "no route to host"}, "c": refused})
@@ -156,7 +156,7 @@ func TestAside(t *testing.T) {
 		n.commit(t, labRoster(t, []*node{n}, map[string]seed.DiskID{"m2": someDisk("b")}))
 		for _, command := range fixcmd.MoveAside(n.state(t), n.wal, "not-released") {
 			if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
-				t.Errorf("%s: %v: %s", command, err, out)
+				t.Errorf("the printed command %s failed: %v: %s", command, err, out)
 			}
 		}
 		if s := n.state(t); s.Kind != seed.Empty || s.DiskID != "" {
@@ -183,7 +183,7 @@ func TestHandoffFaults(t *testing.T) {
 	}).ok()
 	data, err := os.ReadFile(out)
 	if err != nil || res.ConfigOut != out || !strings.Contains(string(data), n.peerURL("m1")) {
-		t.Errorf("%s, %v, %+v", data, err, res)
+		t.Errorf("got the file %s, %v and %+v; want the peer URL of m1 in %s", data, err, res, out)
 	}
 }
 

@@ -211,7 +211,7 @@ func TestDomainChanges(t *testing.T) {
 		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-seed", n.name+".example.org", "no etcd has run on it")
 		for _, command := range exit.Refusal(err).Commands {
 			if out, err := exec.CommandContext(t.Context(), "sh", "-ec", command).CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v: %s", command, err, out)
+				t.Fatalf("the printed command %s failed: %v: %s", command, err, out)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func TestMistakeDoesNotStopARestart(t *testing.T) {
 	n.stock(t, func(int, *seed.Member) {})
 	res := n.start(t, withMistake(etcdconf.Misleading)).ok()
 	if res.Action != Kept || !res.Handoff.Restart || !slices.Contains(res.Warnings, mistakeText) {
-		t.Errorf("%s, %+v, %q", res.Action, res.Handoff, res.Warnings)
+		t.Errorf("got %s, %+v, %q; want a kept restart that warns of the mistake", res.Action, res.Handoff, res.Warnings)
 	}
 }
 

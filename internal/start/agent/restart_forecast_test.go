@@ -88,7 +88,7 @@ func TestForecastWithSharedClientURL(t *testing.T) {
 		n.Obstacle, n.Cause = new(Config).joinObstacle(&seed.State{MemberID: 1, ClusterVersion: "3.6.0", Members: members})
 		got := forecast.For(n)
 		if got.DiskLost.Action != want || strings.Contains(got.Message, "http://balancer:2379") != (want == forecast.Wait) {
-			t.Errorf("%s: %s", advertised, got.Message)
+			t.Errorf("%s: got %v (%s); want %v, and the balancer named only in a wait", advertised, got.DiskLost.Action, got.Message, want)
 		}
 	}
 }

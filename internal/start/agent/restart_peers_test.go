@@ -165,7 +165,7 @@ func TestRestartWithoutEvidence(t *testing.T) {
 			n := used(t)
 			n.othersRun(t, etcd(t, n))
 			if res := n.start(t, ifRunning(decision.Join)).ok(); res.Action != Kept || len(res.Warnings) > 0 {
-				t.Errorf("%+v", res)
+				t.Errorf("got %+v, want the data kept without a warning", res)
 			}
 		})
 	}

@@ -59,7 +59,7 @@ func TestRecordsOfData(t *testing.T) {
 		n := released(t)
 		res := n.start(t).ok()
 		if res.Action != Kept || len(res.Warnings) > 0 || strings.Contains(res.Message, "DNS not used") {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the data kept with DNS and without a warning", res)
 		}
 	})
 	t.Run("another member", func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestRecordsOfData(t *testing.T) {
 		n := nobody(t)
 		res := n.start(t).ok()
 		if res.Action != Kept {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the data kept", res)
 		}
 		wantWarning(t, res, "discovery does not agree with the existing data", "no peer has a local address")
 	})
@@ -262,7 +262,7 @@ func TestToken(t *testing.T) {
 			res := n.start(t).ok()
 			wantWarning(t, res, "initial-cluster-token differs", "another", labToken)
 			if res.Action != Kept || len(res.Warnings) != 1 {
-				t.Errorf("%+v", res)
+				t.Errorf("got %+v, want the data kept with one warning", res)
 			}
 		})
 	}
@@ -355,7 +355,7 @@ func TestFormat1Seed(t *testing.T) {
 		n.serve(t, n.lab.ip(2), fakeEtcd(cluster, func() []listed { return n.list(t, "m2") }))
 		began := time.Now()
 		if res := n.start(t).ok(); res.Action != Kept {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the data kept", res)
 		}
 		if took := time.Since(began); took < time.Second {
 			t.Errorf("released after %v: the two looks must be a second apart", took)
@@ -377,7 +377,7 @@ func TestFormat1Seed(t *testing.T) {
 		t.Parallel()
 		n, _ := begin(t)
 		if res := n.start(t, none).ok(); res.Action != Kept || n.state(t).Pending {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the seed kept and released", res)
 		}
 	})
 	t.Run("another token", func(t *testing.T) {
@@ -399,7 +399,7 @@ func TestNobodyAsked(t *testing.T) {
 		res := n.start(t, none).ok()
 		wantWarning(t, res, "no peer is asked", "NOT detected")
 		if s := n.state(t); res.Action != Seeded || s.Pending || s.Record.Kind != seed.RecordComputed || s.ClusterID != n.plan(t).ClusterID {
-			t.Errorf("%+v, %+v", res, s)
+			t.Errorf("got %+v, %+v; want a released seed with the cluster ID that etcd computes", res, s)
 		}
 	})
 	t.Run("empty, with the default token", func(t *testing.T) {
@@ -464,7 +464,7 @@ func TestUnnamed(t *testing.T) {
 	}
 	ours, err := filepath.Glob(filepath.Join(n.data, "member", "etcdinit-*"))
 	if err != nil || len(ours) == 0 {
-		t.Fatalf("%q, %v", ours, err)
+		t.Fatalf("got %q, %v; want files of etcdinit in the member directory", ours, err)
 	}
 	for _, path := range ours { // stock etcd does not write them
 		if err := os.Remove(path); err != nil {

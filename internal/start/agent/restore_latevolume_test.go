@@ -58,7 +58,7 @@ func TestVolumesComeLate(t *testing.T) {
 		}
 		for _, r := range runs {
 			if res := r.ok(); res.Action != Kept || res.ClusterID != cluster.String() {
-				t.Errorf("%s: %s", r.n.name, res.Message)
+				t.Errorf("%s: got %q, want the data of cluster %s kept", r.n.name, res.Message, cluster)
 			}
 		}
 	}

@@ -265,7 +265,7 @@ func TestShortNameEqualsFullName(t *testing.T) {
 					return
 				}
 				if difference := c.difference(t); difference != "" {
-					t.Errorf("%+v\n%s", c, difference)
+					t.Errorf("the short and the full name differ for %+v\n%s", c, difference)
 				}
 			})
 		})

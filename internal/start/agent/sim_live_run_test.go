@@ -176,7 +176,7 @@ func (s *liveStart) world(tb testing.TB, r *liveRules) *live {
 	w.left = liveBudget{boot: 9, lose: 9, op: 9, slow: 9, route: 9, tick: 9}
 	for _, m := range s.before {
 		if err := w.Apply(m); err != nil {
-			tb.Fatalf("%v: %v", m, err)
+			tb.Fatalf("the move %v failed: %v", m, err)
 		}
 	}
 	w.left = s.shape.left

@@ -75,7 +75,7 @@ func TestDeadline(t *testing.T) {
 		n := released(t)
 		n.breakDNS(n.name, &discovery.Error{Kind: discovery.Retry, Msg: "no DNS"})
 		if res := n.start(t, limit(time.Second)).ok(); res.Action != Kept {
-			t.Errorf("%+v", res)
+			t.Errorf("got %+v, want the data kept", res)
 		}
 	})
 }

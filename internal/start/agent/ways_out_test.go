@@ -70,7 +70,7 @@ func runPrinted(t *testing.T, err error) {
 	}
 	for _, command := range e.Commands {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", command, err, out)
+			t.Fatalf("the printed command %s failed: %v: %s", command, err, out)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func TestStrangerAtPeersAddress(t *testing.T) {
 	_, err := n.start(t, limit(time.Second)).end()
 	clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "billing-1", "it is another cluster", "member list")
 	if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "--if-running") {
-		t.Errorf("%q", exit.Refusal(err).Commands)
+		t.Errorf("got the commands %q, want none with --if-running", exit.Refusal(err).Commands)
 	}
 }
 

@@ -144,7 +144,7 @@ func TestCommonTLS(t *testing.T) {
 			p := me.Round(t.Context()).Peers[0]
 			if p.Last.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) ||
 				(p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
-				t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
+				t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.Last.Detail, tt.want)
 			}
 		})
 	}
@@ -174,7 +174,7 @@ func TestFilesWin(t *testing.T) {
 	startAt(t, urls, 1, elsewhere)
 	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.CertFindings,
 		func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
-		t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
+		t.Errorf("got %s: %s; want a certificate that does not cover 127.0.0.1", p.Summary(), p.Last.Detail)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestCheckedOnce(t *testing.T) {
 	want := func(trust Trust) {
 		t.Helper()
 		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Status.SamePlan() != (trust == Trusted) {
-			t.Errorf("%s: %s", p.Summary(), p.Last.Detail)
+			t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.Last.Detail, trust)
 		}
 	}
 	want(Trusted)

@@ -133,7 +133,7 @@ func TestStatusUncommitted(t *testing.T) {
 	for _, state := range []State{Waiting, Prepared} {
 		m := NewMachine(start(state)).Observe(round(etcdAt("b1", mine(), Member{ID: "a1"}), unreachable("c2")), 0)
 		if got := m.View().Peers[0].Status; got != OtherCluster {
-			t.Errorf("%s: %v", state, got)
+			t.Errorf("%s: got the status %v, want OtherCluster", state, got)
 		}
 	}
 }
@@ -246,7 +246,7 @@ func TestAgreed(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			v := NewMachine(start(Prepared)).Observe(round(tt.b, c), 0).View()
 			if v.Peers[0].Agreed != tt.want || !v.Peers[1].Agreed {
-				t.Errorf("b %t, c %t", v.Peers[0].Agreed, v.Peers[1].Agreed)
+				t.Errorf("b agrees: %t, c agrees: %t; want %t and true", v.Peers[0].Agreed, v.Peers[1].Agreed, tt.want)
 			}
 		})
 	}
@@ -421,11 +421,12 @@ func TestAnswer(t *testing.T) {
 		a := NewMachine(s).Observe(round(b, c), 0).Answer()
 		if a.Format != 2 || a.State != state || a.MemberID != "a1" || a.Nonce != "me" || a.Digest != "d" || len(a.Members) != 3 ||
 			len(a.Without) != 1 {
-			t.Errorf("%s: %+v", state, a)
+			t.Errorf("%s: got %+v; want format 2, that state, and the IDs and members of the start", state, a)
 		}
 		if (a.Disk != "") != (state != Waiting) || (a.Proposal != nil) != (state == Prepared) ||
 			(a.Roster != nil) != (state == Committed || state == Released) || (a.ClusterID != "") != (a.Roster != nil) {
-			t.Errorf("%s: %+v", state, a)
+			t.Errorf("%s: got %+v; want a disk unless waiting, a proposal only if prepared, and a roster and cluster ID from the commit on",
+				state, a)
 		}
 		if a.Roster != nil && a.ClusterID != mine() {
 			t.Errorf("%s: cluster %s", state, a.ClusterID)
@@ -442,7 +443,7 @@ func TestLeftOut(t *testing.T) {
 	s.Without = []string{"c"}
 	v := NewMachine(s).View()
 	if v.Peers[0].LeftOut || !v.Peers[1].LeftOut {
-		t.Errorf("%+v", v.Peers)
+		t.Errorf("got %+v, want only the second peer left out", v.Peers)
 	}
 }
 
@@ -451,7 +452,7 @@ func TestFormat1Seed(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
 	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].Committed || v.ClusterID != "c1" {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v; want cluster c1, the first peer Unstarted, and the second not committed", v)
 	}
 }
 

@@ -188,7 +188,7 @@ func TestProof(t *testing.T) {
 				p.AddRound(look(l), now)
 			}
 			if got := p.StillAdvises(look(tt.now), now+tt.after); got != tt.want {
-				t.Errorf("%s: %t", name, got)
+				t.Errorf("%s: StillAdvises = %t, want %t", name, got, tt.want)
 			}
 		}
 	})

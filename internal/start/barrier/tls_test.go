@@ -96,7 +96,7 @@ func TestMixedSchemes(t *testing.T) {
 	secure := strings.Replace(urls[1], "http:", "https:", 1)
 	p := startAt(t, []string{urls[0], secure}, 0, peertls.Config{}).Round(t.Context()).Peers[0]
 	if p.Status != Unreachable || !strings.Contains(p.Last.Detail, "plain HTTP") {
-		t.Errorf("%v: %s", p.Status, p.Last.Detail)
+		t.Errorf("got %v: %s; want an unreachable peer and a mention of plain HTTP", p.Status, p.Last.Detail)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestRestoreField(t *testing.T) {
 		}
 		got, err := parseAnswer(data)
 		if got.Restore != tt.want || (err == nil) != tt.valid || strings.Contains(string(data), "restore") == (tt.want == Restore{}) {
-			t.Errorf("%s: %s: %+v, %v", tt.name, data, got.Restore, err)
+			t.Errorf("%s: %s is read as %+v, %v; want %+v, valid: %t", tt.name, data, got.Restore, err, tt.want, tt.valid)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestParse(t *testing.T) {
 // TestSanitize: how untrusted text is shown.
 func TestSanitize(t *testing.T) {
 	if got := sanitize("a\x1b[2J\nb"); got != "a?[2J?b" {
-		t.Errorf("%q", got)
+		t.Errorf("sanitize = %q, want each control character replaced by ?", got)
 	}
 	if got := len(sanitize(strings.Repeat("a", 600))); got != maxText {
 		t.Errorf("%d bytes", got)

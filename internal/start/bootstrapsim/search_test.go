@@ -104,7 +104,7 @@ func writtenTrio(tb testing.TB, s shape) *world {
 	rounds(tb, w, 0, 0, 0, 1, 1, 1)
 	for _, m := range []move{{mSettle, 0, 0}, {mSettle, 1, 0}, {mCampaign, 0, 0}, {mGrant, 1, 0}, {mWrite, 0, 0}, {mAck, 1, 0}} {
 		if err := w.Apply(m); err != nil {
-			tb.Fatalf("%v: %v", m, err)
+			tb.Fatalf("the move %v failed: %v", m, err)
 		}
 	}
 	if w.lives[0].entries == 0 {

@@ -301,7 +301,7 @@ func TestReaderFrozen(t *testing.T) {
 			stall: 200 * time.Millisecond,
 		}
 		if _, err := r.read(t.Context()); err == nil || !strings.Contains(err.Error(), "no progress for 200ms") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want an error for no progress", name, err)
 		}
 		if st, err := seed.Inspect(dir, ""); err != nil || len(st.Staged)+len(st.Leftovers) > 0 {
 			t.Errorf("%s: left behind: %+v, %v", name, st, err)
@@ -325,7 +325,7 @@ func TestOtherDonorAfterError(t *testing.T) {
 		"the file system": {t.Context(), errors.ErrUnsupported, false},
 	} {
 		if got := othersMayDoBetter(tt.ctx, tt.err); got != tt.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: othersMayDoBetter = %v, want %v", name, got, tt.want)
 		}
 	}
 }

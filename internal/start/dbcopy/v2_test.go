@@ -47,7 +47,7 @@ func TestNoCopyWithV2(t *testing.T) {
 			Connect: func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return nil, errCopies },
 		})
 		if errors.Is(err, errCopies) != tt.copies || errors.As(err, new(NoDonorError)) == tt.copies {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got %v; want a copy: %t, otherwise a NoDonorError", tt.name, err, tt.copies)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestRefusalNamesNodeAndSource(t *testing.T) {
 		f.Source = source
 		last := f.Refusal(decision.Decide(f.input(true))).Error()
 		if !strings.Contains(last, "this node: a (http://a.example.org:2380); data directory: /data; source: "+want+";") {
-			t.Errorf("%s: %s", source, last)
+			t.Errorf("%s: got %q; want this node, its directory and the source %s", source, last, want)
 		}
 	}
 }
@@ -299,7 +299,7 @@ func TestRefusalURLOrder(t *testing.T) {
 	e := f.Refusal(decision.Decide(f.input(false)))
 	if commands := strings.Join(e.Commands, "\n"); !strings.HasSuffix(e.Commands[0], " abc") || strings.Contains(commands,
 		"http://10.0.0.1:2379") {
-		t.Errorf("%s\n%s", e.Msg, commands)
+		t.Errorf("want a first command for member abc, and none with 10.0.0.1; got %s\n%s", e.Msg, commands)
 	}
 }
 
@@ -309,7 +309,7 @@ func TestLeftOverMembers(t *testing.T) {
 	for version, want := range map[string]bool{"3.4.0": true, "3.5.0": true, "3.6.0": false, "": false} {
 		text := MembersDiffer(&seed.State{ClusterVersion: version, Members: make([]seed.Member, 4)}, extra, 3).String()
 		if strings.Contains(text, "left over from a restore") != want {
-			t.Errorf("%q: %s", version, text)
+			t.Errorf("%q: got %s; want the hint about a restore: %t", version, text, want)
 		}
 	}
 }

@@ -171,7 +171,7 @@ func TestOwnRecord(t *testing.T) {
 	} {
 		err := newFacts(t, "a", "a").DiscoveryFailed(&discovery.Error{Kind: discovery.Retry, Msg: "too few", Seen: tt.seen}, tt.node)
 		if strings.Contains(err.Error(), "own record") != tt.missing {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: got %v; want a mention of the own record: %t", tt.name, err, tt.missing)
 		}
 	}
 }

@@ -183,7 +183,7 @@ func TestListenSelfReachesEtcd(t *testing.T) {
 			}
 			written, err := os.ReadFile(out)
 			if text := string(written); err != nil || strings.Contains(text, "0.0.0.0") || strings.Contains(text, "[::]") {
-				t.Errorf("%v:\n%s", err, text)
+				t.Errorf("want a file without wildcard addresses, got %v:\n%s", err, text)
 			}
 		})
 	}

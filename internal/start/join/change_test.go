@@ -90,6 +90,6 @@ func TestPollFindsThatChangesAreDenied(t *testing.T) {
 	a, f := lostVoter(t)
 	f.MayChangeErr = &etcdclient.Error{Reason: etcdclient.Denied, What: "ask", Err: errors.New("permission denied")}
 	if running := a.poll(t); !running.AccessDenied || !errors.Is(a.Cause.Err, f.MayChangeErr) {
-		t.Errorf("%+v, %+v", running, a.Cause)
+		t.Errorf("got %+v, %+v; want access denied because of %v", running, a.Cause, f.MayChangeErr)
 	}
 }

@@ -46,10 +46,10 @@ func TestMinRevision(t *testing.T) {
 		tt.change(a, f)
 		got := a.poll(t)
 		if got.OwnEntry != decision.NoEntry || a.Cause.Kind != tt.cause {
-			t.Errorf("%s: %+v, %+v", name, got, a.Cause)
+			t.Errorf("%s: got %+v, %+v; want no entry and the cause %v", name, got, a.Cause, tt.cause)
 		}
 		if got.BehindSnapshot != tt.behind || got.Retryable != (tt.cause == RequestFailed) {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("%s: got %+v; want BehindSnapshot %t, Retryable %t", name, got, tt.behind, tt.cause == RequestFailed)
 		}
 		if got.BehindSnapshot && a.Revision != revision {
 			t.Errorf("%s: the revision is %d", name, a.Revision)

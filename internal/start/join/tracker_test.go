@@ -108,15 +108,15 @@ func TestOtherHostBehindNamePreventsRemoval(t *testing.T) {
 	a.request("1", clustertest.LearnerID, "http://a:2380")
 	a.request("2", 77, "http://b:2380") // for another member
 	if says := a.poll(t); says.OthersHealthy || !a.blames(NotCalling, "b") {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want b blamed for not connecting", says, a.Cause)
 	}
 	a.request("2", clustertest.LearnerID, "http://b:2380")
 	if says := a.poll(t); !says.OthersHealthy {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want the others healthy", says, a.Cause)
 	}
 	f.Contacts = map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Connected: true}} // its name points here, but it runs
 	if says := a.poll(t); says.OthersHealthy || !a.blames(StillSends, "a") {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want a blamed for still sending", says, a.Cause)
 	}
 	for who, r := range a.received {
 		a.received[who] = receipt{r.bytes, r.since - ContactTime}
@@ -127,19 +127,19 @@ func TestOtherHostBehindNamePreventsRemoval(t *testing.T) {
 	a.LostSince = 0
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 10}
 	if says := a.poll(t); !says.OthersHealthy || !says.GraceElapsed {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want the others healthy and the grace period elapsed", says, a.Cause)
 	}
 	// its name points here, so no voter is connected to it, but it calls them
 	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Received: 20}
 	if says := a.poll(t); says.OthersHealthy || says.GraceElapsed || !a.blames(StillSends, "a") {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want a blamed for still sending, and the grace period not elapsed", says, a.Cause)
 	}
 	if says := a.poll(t); !says.OthersHealthy {
 		t.Errorf("it has ended: %+v, %+v", says, a.Cause)
 	}
 	f.Contacts = nil
 	if says := a.poll(t); says.OthersHealthy || !a.blames(NoMetrics, "a") {
-		t.Errorf("%+v, %+v", says, a.Cause)
+		t.Errorf("got %+v, %+v; want a blamed for having no metrics", says, a.Cause)
 	}
 }
 
@@ -187,7 +187,7 @@ func TestConsultRefuses(t *testing.T) {
 	a, f := lostVoter(t)
 	f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 9, Name: "d", PeerURLs: []string{"http://d:2380"}})
 	if says := a.poll(t); !says.UnknownMembers {
-		t.Errorf("%+v", says)
+		t.Errorf("got %+v, want UnknownMembers", says)
 	}
 	a.in.View.Peers = []barrier.PeerView{
 		{Status: barrier.OtherCluster, Last: barrier.ProbeResult{Kind: barrier.Etcd, ClusterID: "bad", URL: "http://a:2380"}},
@@ -235,7 +235,7 @@ func TestConnectedLearnerIsNotDead(t *testing.T) {
 		f.Contacts = tt.peers
 		a.poll(t)
 		if got := a.mayBeConnected(t.Context(), 9); got != tt.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: mayBeConnected = %v, want %v", name, got, tt.want)
 		}
 	}
 }
@@ -355,7 +355,7 @@ func TestVersionFits(t *testing.T) {
 			f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = tt.server, tt.stored })
 		}
 		if says := a.poll(t); says.WrongVersion != (tt.why != None) || says.WrongVersion && a.Cause.Kind != tt.why {
-			t.Errorf("%+v: %t, %+v", tt, says.WrongVersion, a.Cause)
+			t.Errorf("%+v: got WrongVersion %t and %+v, want the cause %v", tt, says.WrongVersion, a.Cause, tt.why)
 		}
 		if a.VersionUnknown != (tt.here == "") || (a.UntestedVersion != "") != (tt.server == "3.99.0") {
 			t.Errorf("%+v: the version is unknown: %t, untested: %q", tt, a.VersionUnknown, a.UntestedVersion)
@@ -376,7 +376,7 @@ func TestV2Keys(t *testing.T) {
 			f.Set(id, func(s *etcdclient.Status) { s.Version, s.StorageVersion = "3.5.32", "" })
 		}
 		if got := a.poll(t); got.WrongVersion != (tt.why != None) || got.WrongVersion && a.Cause.Kind != tt.why {
-			t.Errorf("%+v: %t, %+v", tt, got.WrongVersion, a.Cause)
+			t.Errorf("%+v: got WrongVersion %t and %+v, want the cause %v", tt, got.WrongVersion, a.Cause, tt.why)
 		}
 	}
 }
@@ -439,7 +439,8 @@ func TestQuota(t *testing.T) {
 			f.Set(id, func(s *etcdclient.Status) { s.DBSize = tt.size })
 		}
 		if says := a.poll(t); says.OverLocalQuota != (tt.status == exit.Config) || a.MayExceedQuota != (tt.warns > 0) {
-			t.Errorf("%+v: %+v", tt, a.Status)
+			t.Errorf("%+v: got OverLocalQuota %t, MayExceedQuota %t; want %t, %t",
+				tt, says.OverLocalQuota, a.MayExceedQuota, tt.status == exit.Config, tt.warns > 0)
 		}
 	}
 }
@@ -514,7 +515,7 @@ func TestJoinWaitsUntilACertificateIsValid(t *testing.T) {
 		a, f := lostVoter(t)
 		f.ListErrs = []error{&etcdclient.Error{Reason: etcdclient.Denied, Err: invalid}}
 		if got := a.poll(t); got.Retryable != tt.waits || got.AccessDenied == tt.waits {
-			t.Errorf("%s: %+v", tt.name, got)
+			t.Errorf("%s: got %+v; want Retryable %t, otherwise AccessDenied", tt.name, got, tt.waits)
 		}
 	}
 }

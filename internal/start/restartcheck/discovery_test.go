@@ -223,7 +223,7 @@ func TestPause(t *testing.T) {
 		{"DNS may be corrected", Conflict{MaxDuration: 3 * time.Second, UntilTimeout: true}, -time.Second, 3 * time.Second},
 	} {
 		if pause, again := tt.conflict.Pause(tt.left); pause != tt.pause || again != (tt.pause > 0) {
-			t.Errorf("%s: %s, %t", tt.name, pause, again)
+			t.Errorf("%s: Pause = %s, %t; want %s, %t", tt.name, pause, again, tt.pause, tt.pause > 0)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func TestSwitchToTLS(t *testing.T) {
 			f := Compare(n, l, running, nil)
 			text := fmt.Sprint(f.Warnings, exit.Describe(f.Mismatch).Commands)
 			if exit.ReasonOf(f.Mismatch) != tt.reason || !strings.Contains(text, tt.want) || (tt.never != "" && strings.Contains(text, tt.never)) {
-				t.Errorf("%v: %s", f.Mismatch, text)
+				t.Errorf("got %v: %s; want the reason %q, with %q and without %q", f.Mismatch, text, tt.reason, tt.want, tt.never)
 			}
 		})
 	}

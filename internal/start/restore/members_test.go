@@ -107,7 +107,7 @@ func TestStartsThatEtcd35DoesNotRecord(t *testing.T) {
 		"etcd 3.6":                  {Recorded{Members: unpublished, Version: "3.6.0"}, 3},
 	} {
 		if got := tt.snapshot.Started(); len(got) != tt.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Started = %v, want %d members", name, got, tt.want)
 		}
 	}
 }

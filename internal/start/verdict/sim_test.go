@@ -332,7 +332,7 @@ func firstFailure(play func(*world) error, decide decider) error {
 func TestSimulation(t *testing.T) {
 	for name, play := range scenarios() {
 		if err := firstFailure(play, Decide); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("the simulation %s failed: %v", name, err)
 		}
 	}
 }

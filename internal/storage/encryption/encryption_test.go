@@ -67,7 +67,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 			err = recipients[len(recipients)-1:].CheckReadableBy(t.Context(), IdentityIn(fileWith(t, texts[1])))
 		}
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want no error", name, err)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func FuzzSplitWords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, w := range splitWords(text) {
 			if w.text == "" || w.line < 1 || strings.ContainsAny(w.text, "# \r\n") || !strings.Contains(text, w.text) {
-				t.Errorf("%+v", w)
+				t.Errorf("got the word %+v, want a part of the text without spaces or #, and its line", w)
 			}
 		}
 	})

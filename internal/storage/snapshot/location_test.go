@@ -299,7 +299,7 @@ func TestSnapshotsInASubfolderAreNotAnEmptyLocation(t *testing.T) {
 			if got, err := listing.Newest(t.Context(), time.Now(), func() {}); folder != "" {
 				clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-in-subfolder", folder)
 			} else if err != nil || got.File.Name != "" {
-				t.Errorf("%s: %+v, %v", s.Name, got, err)
+				t.Errorf("%s: got %+v, %v; want no snapshot and no error", s.Name, got, err)
 			}
 		}
 	}
@@ -325,11 +325,11 @@ func TestOnlyANewerFileThatCannotBeReadStopsARestore(t *testing.T) {
 		server.Put(t, "prod/"+ours(2, 1, 2).name, []byte("never opened"))
 		server.Put(t, "prod/README", []byte("too small"))
 		if got, err := newest(); err != nil || got.File.Name != ours(2, 1, 2).name || len(got.Unreadable) != 1 {
-			t.Errorf("%s: %+v, %v", code, got, err)
+			t.Errorf("%s: got %+v, %v; want the readable snapshot, and one unreadable file", code, got, err)
 		}
 		server.Put(t, "prod/"+ours(3, 1, 3).name+".keep", make([]byte, minDatabase))
 		if _, err := newest(); string(exit.ReasonOf(err)) != reason {
-			t.Errorf("%s: %v", code, err)
+			t.Errorf("%s: got %v, want the reason %s", code, err, reason)
 		}
 	}
 }

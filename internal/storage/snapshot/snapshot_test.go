@@ -29,14 +29,14 @@ func TestParse(t *testing.T) {
 		"http://example.org/x":                              "http://example.org/x",
 	} {
 		if s, err := Parse(place); err != nil || s.Name != want {
-			t.Errorf("%s: %+v, %v", place, s, err)
+			t.Errorf("Parse(%q) = %+v, %v; want the name %s", place, s, err, want)
 		}
 	}
 	for _, place := range []string{
 		"ftp://example.org/x", "file://host/x", "https:///x", "s3://key:secret@bucket/x?secret", "https://user:secret%@example.org/x",
 	} {
 		if s, err := Parse(place); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %+v, %v", place, s, err)
+			t.Errorf("Parse(%q) = %+v, %v; want an error without the secret", place, s, err)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestFile(t *testing.T) {
 	}
 	r, size, modified, err := s.Open(t.Context())
 	if err != nil || size != int64(len(content())) || time.Since(modified) > time.Hour {
-		t.Fatalf("%d, %v, %v", size, modified, err)
+		t.Fatalf("Open = %d bytes from %v, %v; want %d bytes from just now", size, modified, err, len(content()))
 	}
 	if err = r.Close(); err != nil {
 		t.Error(err)
@@ -192,6 +192,6 @@ func TestResumeRefuses(t *testing.T) {
 	}
 	if _, err := readAll(t,
 		serve(t, func(w http.ResponseWriter, r *http.Request) { http.NotFound(w, r) }, nil)); statusOf(err) != exit.Unusable {
-		t.Errorf("404: %v", err)
+		t.Errorf("a 404 gives %v, want the status Unusable", err)
 	}
 }

@@ -15,7 +15,7 @@ func TestHintsForAMissingDirectory(t *testing.T) {
 	hintsFor := func(dir string) string {
 		_, err := NewStore(Location{Dir: dir}, S3Options{}).List(t.Context())
 		if exit.ReasonOf(err) != exit.ReasonBackupMissing {
-			t.Fatalf("%s: %v", dir, err)
+			t.Fatalf("%s: got %v, want the reason backup-missing", dir, err)
 		}
 		return strings.Join(exit.Refusal(err).Hints, "\n")
 	}
@@ -30,7 +30,7 @@ func TestHintsForAMissingDirectory(t *testing.T) {
 		command := regexp.MustCompile(`mkdir [^&]*`).FindString(hintsFor(dir))
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()
 		if _, statErr := os.Stat(dir); err != nil || statErr != nil {
-			t.Errorf("%q: %v, %v: %s", command, err, statErr, out)
+			t.Errorf("%q has not made the directory: %v, %v: %s", command, err, statErr, out)
 		}
 	}
 }

@@ -220,7 +220,7 @@ func TestRecent(t *testing.T) {
 		{"an empty file", hour, []Snapshot{emptied(young)}, Snapshot{}},
 	} {
 		if got, ok := (Policy{MinAge: tt.minAge}).Recent(tt.list, ours, noon); got != tt.want || ok != (tt.want != Snapshot{}) {
-			t.Errorf("%s: %v, %v", tt.name, got, ok)
+			t.Errorf("%s: Recent = %v, %v; want %v", tt.name, got, ok, tt.want)
 		}
 	}
 }

@@ -155,7 +155,7 @@ func TestServerThatRejectsIfMatch(t *testing.T) {
 		next.ServeHTTP(w, r)
 	})
 	if got, err := get(t.Context(), s, wantNames(t, s, "f")[0], 0); err != nil || !bytes.Equal(got, []byte("data")) {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want \"data\"", got, err)
 	}
 }
 

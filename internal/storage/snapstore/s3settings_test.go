@@ -224,7 +224,7 @@ esac
 		aws := &fakeAWS{}
 		_, err := offline(S3Options{Getenv: os.Getenv, Attempts: 1}, aws).List(t.Context())
 		if got := fmt.Sprintln(exit.ReasonOf(err), err, aws.requests); !matches(want, got) || strings.Contains(got, "SECRET") {
-			t.Errorf("%s: %s", command, got)
+			t.Errorf("%s: got %s, want %q and no secret", command, got, want)
 		}
 	}
 }

@@ -105,13 +105,13 @@ func TestListHasOnlyTheFilesOfTheLocation(t *testing.T) {
 		}
 		file := wantNames(t, s, "a c+ü", "b")[0]
 		if file.Size != 7 || time.Since(file.Modified).Abs() > time.Hour {
-			t.Errorf("%+v", file)
+			t.Errorf("got %+v, want 7 bytes from just now", file)
 		}
 		must(t, errors.Join(s.Remove(t.Context(), "b"), s.Remove(t.Context(), "b")))
 		wantNames(t, s, "a c+ü")
 		for _, name := range []string{"b", "old"} {
 			if _, err := s.Stat(t.Context(), name); exit.ReasonOf(err) != exit.ReasonBackupMissing {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want the reason backup-missing", name, err)
 			}
 		}
 	})
@@ -223,7 +223,7 @@ func TestFilesArePrivate(t *testing.T) {
 	dir := t.TempDir()
 	must(t, put(t.Context(), NewStore(Location{Dir: dir}, S3Options{}), []byte("secrets")))
 	if info, err := os.Stat(dir + "/f"); err != nil || info.Mode() != 0o600 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("got %v, %v; want mode 0600", info, err)
 	}
 }
 

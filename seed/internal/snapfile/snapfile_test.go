@@ -121,7 +121,7 @@ func TestWritePointWithAnyVersion(t *testing.T) {
 		}
 		snapshot, err := read(dir + "/0000000000000002-0000000000000003.snap")
 		if err != nil || !bytes.Contains(snapshot.GetData(), []byte(`"Value":"`+version+`"`)) {
-			t.Errorf("%s: %v, %s", version, err, snapshot.GetData())
+			t.Errorf("%s: got %v, %s; want a snapshot with that version", version, err, snapshot.GetData())
 		}
 	}
 }
