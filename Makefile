@@ -78,15 +78,15 @@ pictures: ## the animated pictures of README.md, from the demo; PICTURES names a
 	cd bin && PATH=$$PWD:$$PATH ../tools/picture 'etcdinit-demo --lose-disk' >$(abspath $(PICTURES))/lost-disk.svg
 
 .PHONY: image
-image: ## the container image IMAGE, built in BUILDER
-	DOCKER_BUILDKIT=0 $(DOCKER) build --build-arg BUILDER=$(BUILDER) --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t $(IMAGE) .
+image: ## the container image IMAGE, built in BUILDER; DOCKER_DEFAULT_PLATFORM names another platform
+	$(DOCKER) build --build-arg BUILDER=$(BUILDER) --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t $(IMAGE) .
 
 .PHONY: release
 release: ## archives, checksums and bill of materials in dist/
 	tools/release
 
 .PHONY: packages
-packages: ## a .deb and an .rpm in dist/packages
+packages: ## a .deb and an .rpm in dist/packages (Linux)
 	tools/packages
 
 .PHONY: dist

@@ -45,3 +45,17 @@ func TestImageHasEverySource(t *testing.T) {
 		}
 	}
 }
+
+// Docker's old builder cannot build the Dockerfile for another platform, so make must leave the choice to Docker.
+func TestMakeImageKeepsDockersSettings(t *testing.T) {
+	if _, err := exec.LookPath("make"); err != nil {
+		t.Skip(err)
+	}
+	const printSettings = "DOCKER=printenv DOCKER_BUILDKIT DOCKER_DEFAULT_PLATFORM; :"
+	cmd := exec.CommandContext(t.Context(), "make", "-s", "-C", "..", "image", printSettings)
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "DOCKER_BUILDKIT=1", "DOCKER_DEFAULT_PLATFORM=linux/arm64")
+	out, err := cmd.Output()
+	if want := "1\nlinux/arm64\n"; err != nil || string(out) != want {
+		t.Errorf("docker gets the settings %q (%v), want %q", out, err, want)
+	}
+}
