@@ -28,3 +28,15 @@ func TestLinesForTheReadersUnitSetNoListenerOrUser(t *testing.T) {
 		}
 	}
 }
+
+// The manual puts a join's and a restore's settings into etcdinit.env, so each drop-in that it shows must load that file.
+func TestDropInsOnPagesLoadTheSettings(t *testing.T) {
+	const want = "\nEnvironmentFile=-/etc/etcd/etcdinit.env\n"
+	for _, path := range glob(t, "../../docs/add-to-unit.md", "../../docs/hosts/README.md") {
+		for _, block := range pagetest.Read(t, path).Blocks {
+			if startsEtcd(block.Text) && !strings.Contains(block.Text, want) {
+				t.Errorf("%s: the drop-in under %q is\n%s\nwant the line %q", path, block.Heading, block.Text, want)
+			}
+		}
+	}
+}

@@ -136,6 +136,7 @@ own_unit() {
 	until_ok 30 "the status of a machine that waits" on 41 sh -c 'systemctl show etcd -P StatusText | grep "^etcdinit: waiting: "'
 	[ "$(on 41 systemctl show etcd -P TimeoutStartUSec)" = infinity ] || fail "the unit's own start timeout still applies"
 	on 41 systemctl show etcd -P RequiresMountsFor | grep -qw /var/lib/etcd/default || fail "the unit does not wait for its volume"
+	on 41 systemctl show etcd -P EnvironmentFiles | grep -qF "$settings" || fail "the unit does not load $settings"
 	set_up start $own_page
 	verified etcd.service
 	put own

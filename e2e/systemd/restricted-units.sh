@@ -221,8 +221,10 @@ restricted_root_flags() {
 restricted_other_name() {
 	local own_user=etcd data_dir=/var/lib/etcd/kv settings_in=variables own_scheme=http client_scheme=https
 	local unit_name=kv-store unit_lines=(Type=notify User=etcd Restart=always RestartSec=10)
+	local own_dropin=etc/systemd/system/kv-store.service.d/etcdinit.conf
 	machines=(70 71 72)
 	restricted_unit "variables under another unit name"
+	on 70 journalctl -u $unit_name -o cat | grep 'seeded etcd-1' >/dev/null || fail "the journal of $unit_name lacks etcdinit's result"
 
 	on 72 sh -ec "systemctl stop $unit_name; rm -r $data_dir"
 	reboot_all
