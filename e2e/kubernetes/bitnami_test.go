@@ -149,8 +149,18 @@ func TestBitnamiFromParent(t *testing.T) {
 		untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
 		helm(t, ns, "install own --take-ownership "+takeOver(t, "3.5")+likeMilvus+
 			" --set fullnameOverride=etcd --set-json 'bitnami.selector="+selector+"'")
+		must(t, "kubectl -n %s annotate statefulset/etcd helm.sh/resource-policy=keep", ns)
 		rolledOut(t, ns)
 	}).atLeast(t, 2, 2)
 	restarted(t, ns, first)
 	rejoined(t, c, before)
+
+	// Helm 3 compares the next upgrade with the failed revision, which lists the StatefulSet.
+	moved := pods(t, ns)
+	if out, err := sh(t, "helm -n "+ns+" rollback etcd 1"); err == nil {
+		t.Fatalf("the parent's rollback printed %q, want it to fail on the objects that have moved", out)
+	}
+	helm(t, ns, "upgrade etcd "+bitnamiChart(t)+" --set old=true,enabled=false")
+	must(t, "kubectl -n %s get statefulset etcd", ns)
+	untouched(t, ns, moved, "etcd-0", "etcd-1", "etcd-2")
 }
