@@ -129,7 +129,7 @@ func yamlBlocks(t *testing.T, path string) map[string][]string {
 }
 
 // The patches for a chart fit any namespace. They keep etcd's flags and its liveness probe, replace its startup
-// probe, and leave the Service alone.
+// probe, take a later flag, and leave the Service alone.
 func TestRunningStatefulSetPatch(t *testing.T) {
 	const chart = `{apiVersion: v1, kind: Service, metadata: {name: etcd, namespace: own}, spec: {clusterIP: None}}
 ---
@@ -139,6 +139,10 @@ func TestRunningStatefulSetPatch(t *testing.T) {
 	const operation = "    - {op:"
 	blocks := yamlBlocks(t, "../docs/add-to-running-statefulset.md")
 	addCommand := "    " + blocks["A Helm chart"][1] + "\n"
+	// A later flag repeats the last line.
+	kustomization := blocks["A Helm chart"][0]
+	lastLine := kustomization[strings.LastIndex(kustomization, "\n"):]
+	kustomization += strings.Replace(lastLine, "--timeout=0", "--if-running=replace", 1)
 	for _, tt := range []struct{ name, fields, firstOperation, afterPrefix, args string }{
 		{"a command", "command: [etcd, --data-dir=/data]", "", "etcd, --data-dir=/data", "null"},
 		{"no command", "args: [--data-dir=/data]", addCommand, "etcd", "[--data-dir=/data]"},
@@ -146,15 +150,16 @@ func TestRunningStatefulSetPatch(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			all := kustomizeFiles(t, map[string]string{
-				"kustomization.yaml": strings.Replace(blocks["A Helm chart"][0], operation, tt.firstOperation+operation, 1),
+				"kustomization.yaml": strings.Replace(kustomization, operation, tt.firstOperation+operation, 1),
 				"rendered.yaml":      fmt.Sprintf(chart, tt.fields),
 				"prepare.yaml":       blocks["Prepare the StatefulSet"][1],
 				"etcdinit.yaml":      strings.Replace(blocks["Add the prefix"][0], "port: 2379", "port: 2381", 1), // as for client TLS
 			})
 			expect(t, all["Service own/etcd"], map[string]string{"spec": "{clusterIP: None}"})
 			expect(t, all["StatefulSet own/etcd"], map[string]string{"spec/podManagementPolicy": "Parallel"})
+			const prefix = "/opt/etcdinit/etcdinit, exec, --if-running=replace, --timeout=0, --log-format=console, --"
 			expect(t, at(podSpec(all["StatefulSet own/etcd"]), "containers"), map[string]string{
-				"etcd/command":       "[/opt/etcdinit/etcdinit, exec, --timeout=0, --log-format=console, --, " + tt.afterPrefix + "]",
+				"etcd/command":       "[" + prefix + ", " + tt.afterPrefix + "]",
 				"etcd/args":          tt.args,
 				"etcd/startupProbe":  "{httpGet: {path: /readyz, port: 2381}, periodSeconds: 2, failureThreshold: 1800}",
 				"etcd/livenessProbe": "{tcpSocket: {port: 2379}}",
@@ -188,6 +193,15 @@ func TestOwnStatefulSetStaysGuaranteed(t *testing.T) {
 		if get(resources, "limits", "cpu") == nil || get(resources, "limits", "memory") == nil || get(resources, "requests") != nil {
 			t.Errorf("init container %d has the resources %v", i, resources)
 		}
+	}
+}
+
+// A quota on CPU or memory refuses a pod that lacks that limit, and the CronJob then never saves.
+func TestOwnCronJobPassesAQuota(t *testing.T) {
+	cronJob := parse(t, yamlBlocks(t, "../docs/operations-kubernetes.md")["Back up your own StatefulSet"][0])
+	limits := get(cronJob, "spec", "jobTemplate", "spec", "template", "spec", "containers", 0, "resources", "limits")
+	if get(limits, "cpu") == nil || get(limits, "memory") == nil {
+		t.Errorf("the CronJob has the limits %v, want cpu and memory", limits)
 	}
 }
 

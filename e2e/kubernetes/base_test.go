@@ -241,6 +241,7 @@ func TestBase(t *testing.T) {
 		}
 		operations.elsewhere("Fewer members", 0)                // TestHeal
 		operations.elsewhere("Restore your own StatefulSet", 0) // TestOwnChart
+		operations.elsewhere(backupSection, 0)                  // TestOwnChart
 		operations.complete(t)
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)

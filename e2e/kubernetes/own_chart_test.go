@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ func TestOwnChart(t *testing.T) {
 			c.restoreOwn(t, func(block string) {
 				block = edit(t, block, "initContainers", "containers")
 				block = edit(t, block, "name: etcdinit", "name: etcd")
-				r.upgradeWithPatch(t, "StatefulSet", block)
+				r.upgradeWithAdditions(t, "--replace-after=1m", block)
 			})
 		})
 	}
@@ -127,12 +128,28 @@ func (r ownRelease) writePostRenderer(t *testing.T) {
 	}
 }
 
-// upgradeWithPatch upgrades once with one more patch, for the object etcd of this kind.
-func (r ownRelease) upgradeWithPatch(t *testing.T, kind, patch string) {
+// upgradeWithAdditions adds a flag and a block to the post-renderer as the page describes, and upgrades.
+func (r ownRelease) upgradeWithAdditions(t *testing.T, flag, block string) {
+	t.Helper()
+	r.write(t, "block.yaml", block)
+	r.run(t, "kubectl patch --local -f etcd-patches/etcdinit.yaml --patch-file block.yaml -o yaml >merged.yaml")
+	r.run(t, "mv merged.yaml etcd-patches/etcdinit.yaml")
+	lastLine := r.run(t, "tail -n 1 etcd-patches/kustomization.yaml")
+	repeated := "    " + edit(t, lastLine, "--timeout=0", flag) + "\n"
+	r.write(t, "etcd-patches/kustomization.yaml", r.manual.snippet(t, chartSection, 0)+repeated)
+	r.runBlock(t, upgradeBlock)
+	command := readPodSpec(t, r.ns).Containers[0].words(t)
+	if at := slices.Index(command, flag); at < 0 || at > slices.Index(command, "--") {
+		t.Errorf("the command is %q, want %s before the --", command, flag)
+	}
+}
+
+// upgradeWithPatch upgrades once with one more patch, for the Service.
+func (r ownRelease) upgradeWithPatch(t *testing.T, patch string) {
 	t.Helper()
 	const file = "etcd-patches/kustomization.yaml"
 	documented := r.manual.snippet(t, chartSection, 0)
-	r.write(t, file, fmt.Sprintf("%s- target: {kind: %s, name: etcd}\n  patch: %q\n", documented, kind, patch))
+	r.write(t, file, fmt.Sprintf("%s- target: {kind: Service, name: etcd}\n  patch: %q\n", documented, patch))
 	r.runBlock(t, upgradeBlock)
 	r.write(t, file, documented)
 }
@@ -156,7 +173,7 @@ func (r ownRelease) takeServiceFromHelm(t *testing.T) {
 	t.Helper()
 	before := pods(t, r.ns)
 	r.run(t, edit(t, r.manual.blocks[chartSection][patchServiceBlock], "true", "null"))
-	r.upgradeWithPatch(t, "Service", r.manual.snippet(t, "Prepare the StatefulSet", 0))
+	r.upgradeWithPatch(t, r.manual.snippet(t, "Prepare the StatefulSet", 0))
 
 	r.runBlock(t, upgradeBlock)
 	if r.run(t, "kubectl get service etcd -o jsonpath='{.spec.publishNotReadyAddresses}'") == "true" {

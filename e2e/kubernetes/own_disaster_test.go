@@ -13,25 +13,42 @@ import (
 	"time"
 )
 
-// saveOwn runs the manual's CronJob once, with the reader's values, and looks for the snapshot on its volume.
-// That volume ignores fsGroup.
-func saveOwn(t *testing.T, ns string, values *strings.Replacer) {
+// backupSection is the heading of the manual's CronJob.
+const backupSection = "Back up your own StatefulSet"
+
+// saveOwn applies the manual's CronJob with the reader's values, and saves the first snapshot. It returns that
+// file's path. The volume ignores fsGroup.
+func saveOwn(t *testing.T, ns string, values *strings.Replacer) string {
 	t.Helper()
 	const field = "{.spec.template.spec.containers[0].securityContext.runAsUser}"
 	user := must(t, "kubectl -n %s get statefulset etcd -o jsonpath='%s'", ns, field)
 	user = cmp.Or(user, "65532") // etcd's images run as root.
-	cronJob := read(t, operationsPage).snippet(t, "Back up your own StatefulSet", 0)
+	operations := read(t, operationsPage)
+	cronJob := withSmallRequests(operations.snippet(t, backupSection, 0))
 	cronJob = strings.ReplaceAll(cronJob, etcdUID, user)
 	volume := sharedClaim(t, ns, "etcd-backup")
 	must(t, "chown %s %s", user, volume)
 	t.Cleanup(func() { must(t, "chown 0 %s", volume) })
-	must(t, `kubectl -n %[1]s apply -f - <<'END'
-%[2]sEND
-kubectl -n %[1]s create job now --from=cronjob/etcd-backup
-kubectl -n %[1]s wait job/now --for=condition=complete --timeout=3m`, ns, values.Replace(cronJob))
-	saved, err := filepath.Glob(filepath.Join(volume, "*.db"))
-	if err != nil || len(saved) == 0 {
-		t.Errorf("no snapshot on the volume %s: %v", volume, err)
+	must(t, "kubectl -n %s apply -f - <<'END'\n%sEND", ns, values.Replace(cronJob))
+
+	log := must(t, "%s", strings.ReplaceAll(operations.blocks[backupSection][0], "-n etcd ", "-n "+ns+" "))
+	saved, err := filepath.Glob(filepath.Join(volume, "*.db*"))
+	named := slices.IndexFunc(saved, func(path string) bool { return strings.Contains(log, filepath.Base(path)) })
+	if err != nil || named < 0 {
+		t.Fatalf("the volume %s has %v (%v), want the snapshot that the log names:\n%s", volume, saved, err, log)
+	}
+	return saved[named]
+}
+
+// saveOwnEncrypted is saveOwn with the manual's lines for encryption. moreVariables are further entries of env.
+func saveOwnEncrypted(t *testing.T, ns, moreVariables string) {
+	t.Helper()
+	const save = "          - name: save\n"
+	recipient := must(t, "age-keygen | age-keygen -y")
+	env := edit(t, read(t, operationsPage).snippet(t, backupSection, 1), "PUBLIC-KEY", recipient) + moreVariables
+	env = strings.ReplaceAll(indent(env), "        ", "            ")
+	if path := saveOwn(t, ns, strings.NewReplacer(save, save+env)); !strings.HasSuffix(path, ".age") {
+		t.Errorf("the snapshot is %s, want an encrypted one", path)
 	}
 }
 

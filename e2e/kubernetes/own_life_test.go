@@ -91,9 +91,7 @@ func lifeFromSRV(t *testing.T) {
 		before := c.voters(t, 3, "", memberList{})
 		loseVolume(t, ns, "etcd-0")
 		c.voters(t, 3, "etcd-0", before)
-		const save = "          - name: save\n"
-		login := strings.ReplaceAll(indent(manual.snippet(t, "Authentication", 0)), "        ", "            ")
-		saveOwn(t, ns, strings.NewReplacer(save, save+login))
+		saveOwnEncrypted(t, ns, strings.TrimPrefix(manual.snippet(t, "Authentication", 0), "env:\n"))
 	})
 	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
 	c.step(t, "the lines are taken out", 3, func() {

@@ -216,11 +216,14 @@ func applyPatched(t *testing.T, ns, manifest string, values *strings.Replacer, p
 	t.Helper()
 	var adapted []string
 	for _, patch := range patches {
-		// The node has too few CPUs for the requests that the page's limits imply.
-		patch = strings.ReplaceAll(patch, "resources: {limits:", "resources: {requests: {cpu: 20m}, limits:")
-		adapted = append(adapted, values.Replace(patch))
+		adapted = append(adapted, values.Replace(withSmallRequests(patch)))
 	}
 	applyFiles(t, ns, inlinePatches(adapted...), map[string]string{"own.yaml": manifest})
+}
+
+// withSmallRequests adds requests to a page's block. The node has too few CPUs for those that its limits imply.
+func withSmallRequests(block string) string {
+	return strings.ReplaceAll(block, "resources: {limits:", "resources: {requests: {cpu: 20m}, limits:")
 }
 
 // inlinePatches returns entries for the list "patches" of a kustomization.
