@@ -707,6 +707,14 @@ func TestChartNotes(t *testing.T) {
 		"Exit status 42 means") || !strings.Contains(text, "test etcd") {
 		t.Error(text)
 	}
+	for set, want := range map[string]string{
+		"members=3": `kubectl -n etcd logs etcd-0 -c etcdinit\n`,
+		"etcdinit.exec=true,image.repository=both": `kubectl -n etcd logs etcd-0 -c etcd\n`,
+	} {
+		if text := notes(set); !strings.Contains(text, want) {
+			t.Errorf("with %s, the notes are\n%s\nwant the command %s", set, text, want)
+		}
+	}
 	if text := notes("etcdinit.replaceAfter=1m"); !strings.Contains(text, "WARNING: etcdinit.replaceAfter has no effect") {
 		t.Error(text)
 	}
