@@ -125,7 +125,8 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: this member has never reported a snapshot"
       description: "Check that etcdinit-snapshot.service has succeeded, and that node_exporter reads /var/lib/etcdinit/snapshot.prom."
-# From etcd's own metrics, on hosts and on Kubernetes. Before etcd 3.5.19 a learner's pod is ready, so only this alert sees it.
+# From etcd's own metrics, on hosts and on Kubernetes. It needs etcd 3.6: an older learner that starts from a
+# snapshot or a copy reports 0.
 - name: etcdinit-etcd
   rules:
   - alert: EtcdinitLearnerStuck
