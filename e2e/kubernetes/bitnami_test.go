@@ -141,26 +141,33 @@ func TestBitnamiFromParent(t *testing.T) {
 	first := installBitnami(t, ns, "--set old=true")
 	c := connect(t, ns, "", service("etcd", ns))
 	before := c.voters(t, 3, "", memberList{})
+	var release string
 	c.during(t, "the takeover", func() {
 		must(t, "kubectl -n %s annotate statefulset/etcd service/etcd service/etcd-headless helm.sh/resource-policy=keep", ns)
 		helm(t, ns, "upgrade etcd "+bitnamiChart(t)+" --reuse-values --set enabled=false")
 		selector := must(t, "kubectl -n %s get statefulset etcd -o jsonpath='{.spec.selector.matchLabels}'", ns)
 		must(t, "kubectl -n %s delete statefulset etcd --cascade=orphan", ns)
 		untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
-		helm(t, ns, "install own --take-ownership "+takeOver(t, "3.5")+likeMilvus+
-			" --set fullnameOverride=etcd --set-json 'bitnami.selector="+selector+"'")
+		// With another size, the parent cannot take the StatefulSet back.
+		release = "own --take-ownership " + takeOver(t, "3.5") + likeMilvus +
+			" --set fullnameOverride=etcd,persistence.size=9Gi --set-json 'bitnami.selector=" + selector + "'"
+		helm(t, ns, "install "+release)
 		must(t, "kubectl -n %s annotate statefulset/etcd helm.sh/resource-policy=keep", ns)
 		rolledOut(t, ns)
 	}).atLeast(t, 2, 2)
 	restarted(t, ns, first)
 	rejoined(t, c, before)
 
-	// Helm 3 compares the next upgrade with the failed revision, which lists the StatefulSet.
+	// The rollback strips the Services' annotation. Helm compares the next upgrade with that failed revision,
+	// which also lists the StatefulSet.
 	moved := pods(t, ns)
 	if out, err := sh(t, "helm -n "+ns+" rollback etcd 1"); err == nil {
-		t.Fatalf("the parent's rollback printed %q, want it to fail on the objects that have moved", out)
+		t.Fatalf("the parent's rollback printed %q, want it to fail on the StatefulSet", out)
 	}
+	must(t, "kubectl -n %s annotate --overwrite service/etcd service/etcd-headless helm.sh/resource-policy=keep", ns)
 	helm(t, ns, "upgrade etcd "+bitnamiChart(t)+" --set old=true,enabled=false")
-	must(t, "kubectl -n %s get statefulset etcd", ns)
+	must(t, "kubectl -n %s get statefulset/etcd service/etcd service/etcd-headless", ns)
+	helm(t, ns, "upgrade "+release)
 	untouched(t, ns, moved, "etcd-0", "etcd-1", "etcd-2")
+	c.verify(t)
 }
