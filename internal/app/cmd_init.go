@@ -58,7 +58,7 @@ Exit statuses (retry after 30 to 34; for the others, fix the cause first):
 		flags: slices.Concat(etcdFlags(), o.flags(), []cli.Flag{
 			&cli.BoolFlag{
 				Name: "dry-run", Destination: &o.dryRun,
-				Usage: "print the plan; write nothing but the --report",
+				Usage: "print the plan, but change no data",
 			},
 			outputFlag(),
 		}),
