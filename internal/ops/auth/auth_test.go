@@ -45,6 +45,7 @@ type model struct {
 	enabled bool
 	down    int    // the number of logins that fail at first
 	rival   string // the password of a run that finishes right after the first login
+	refuses bool   // etcd rejects the request that turns authentication on
 }
 
 func failure(reason etcdclient.Reason, err error) error {
@@ -77,6 +78,9 @@ func (m *model) AnySnapshot(context.Context) (io.ReadCloser, error) {
 }
 
 func (m *model) EnableAuth(context.Context) error {
+	if m.refuses {
+		return failure(etcdclient.Other, errors.New("root user does not have root role"))
+	}
 	m.enabled = true
 	return nil
 }
@@ -93,6 +97,7 @@ func TestEnable(t *testing.T) {
 		{name: "a new cluster", root: "ours", enabled: true, changed: true},
 		{name: "a late cluster", before: model{down: 5}, root: "ours", enabled: true, changed: true},
 		{name: "no cluster", before: model{down: 1000}, reason: "auth-delayed"},
+		{name: "etcd refuses", before: model{refuses: true}, root: "ours", changed: true, reason: "auth-refused"},
 		{name: "already on", before: model{root: "ours", enabled: true}, root: "ours", enabled: true},
 		{name: "on with another password", before: model{root: "other", enabled: true}, root: "other", enabled: true, reason: "access"},
 		{name: "after a killed run", before: model{root: "ours"}, root: "ours", enabled: true, changed: true},

@@ -91,3 +91,19 @@ func TestDocumentedStatuses(t *testing.T) {
 		t.Errorf("docs/troubleshooting.md has %d, which nothing ends in", n)
 	}
 }
+
+func TestReasonsOfTheLibraries(t *testing.T) {
+	for want, err := range map[exit.Reason]error{
+		"in-use":             &seed.Error{Kind: seed.Busy},
+		"changed-meanwhile":  &seed.Error{Kind: seed.Changed},
+		"permission":         &seed.Error{Kind: seed.Write, Err: syscall.EACCES},
+		"write-failed":       &seed.Error{Kind: seed.Write, Err: syscall.EIO},
+		"discovery-source":   &discovery.Error{Kind: discovery.Config},
+		"discovery-plugin":   &discovery.Error{Kind: discovery.Plugin},
+		"discovery-unusable": &discovery.Error{Kind: discovery.Unusable},
+	} {
+		if got := exit.ReasonOf(err); got != want {
+			t.Errorf("ReasonOf(%#v) = %q, want %q", err, got, want)
+		}
+	}
+}

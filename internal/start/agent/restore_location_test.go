@@ -332,3 +332,17 @@ func TestLocationUntouched(t *testing.T) {
 	lost = nodes[0].start(t, from(t, t.TempDir())) // only the disk shows that this is a location
 	wantLostDisk()
 }
+
+// A node whose location never gets the snapshot of the others names that as its reason.
+func TestChosenSnapshotNeverArrives(t *testing.T) {
+	t.Parallel()
+	nodes, old := byID(t, 2), folderWith(t, 5)
+	nodes[1].start(t, from(t, folderWith(t, 5, 7)))
+	for d := time.Second; ; d *= 2 { // on a busy machine, the nodes need longer to meet
+		_, err := nodes[0].start(t, from(t, old), limit(d)).end()
+		if exit.ReasonOf(err) == "snapshot-not-shared" || d > labTime {
+			clustertest.WantRefusal(t, err, exit.Disagree, "snapshot-not-shared", savedName(7))
+			return
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 	"github.com/etcdinit/etcdinit/seed"
@@ -179,6 +180,9 @@ func TestReaderTerm(t *testing.T) {
 		_, err := r.read(t.Context())
 		if (err == nil) != (tt.why == "") || err != nil && !strings.Contains(err.Error(), tt.why) || link.opened != tt.opened {
 			t.Errorf("%s: %v after %d reads, want %q after %d", tt.name, err, link.opened, tt.why, tt.opened)
+		}
+		if tt.opened == maxTries && exit.ReasonOf(err) != "term-changes" {
+			t.Errorf("%s: got the reason %q, want term-changes", tt.name, exit.ReasonOf(err))
 		}
 	}
 }

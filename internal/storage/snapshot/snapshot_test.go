@@ -56,8 +56,8 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, _, err = s.Open(t.Context()); statusOf(err) != exit.Config {
-		t.Errorf("a file that is not there: %v", err)
+	if _, _, _, err = s.Open(t.Context()); statusOf(err) != exit.Config || exit.ReasonOf(err) != "snapshot-missing" {
+		t.Errorf("a file that is not there gives %v, want status 20 and snapshot-missing", err)
 	}
 	if err = os.WriteFile(path, content(), 0o600); err != nil {
 		t.Fatal(err)

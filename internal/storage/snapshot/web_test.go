@@ -135,3 +135,16 @@ func (withoutRange) RoundTrip(req *http.Request) (*http.Response, error) {
 	}()
 	return &http.Response{StatusCode: http.StatusOK, ContentLength: int64(len(content())), Body: r}, nil
 }
+
+func TestUntrustedServer(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	s, err := Parse(server.URL + "/x.db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readAll(t, s); exit.ReasonOf(err) != "snapshot-certificate" {
+		t.Errorf("got the reason %q (%v), want snapshot-certificate", exit.ReasonOf(err), err)
+	}
+}

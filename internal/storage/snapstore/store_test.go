@@ -140,8 +140,8 @@ func TestOpenRefusesAnotherFile(t *testing.T) {
 		plant("prod/f")
 		file := wantNames(t, s, "f")[0]
 		must(t, put(t.Context(), s, []byte("another file")))
-		if got, err := get(t.Context(), s, file, 2); !IsChanged(err) {
-			t.Errorf("replaced: %q, %v", got, err)
+		if got, err := get(t.Context(), s, file, 2); exit.ReasonOf(err) != "backup-changed" {
+			t.Errorf("replaced: got %q, %v; want the reason backup-changed", got, err)
 		}
 		must(t, s.Remove(t.Context(), "f"))
 		if got, err := get(t.Context(), s, file, 2); !IsChanged(err) {
