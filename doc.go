@@ -52,7 +52,8 @@
 //		}, nil
 //	}
 //
-// A name that looks like an address or a random ID is refused, unless the member has [discovery.Peer.AsIs].
+// A name that is known to change, such as one made from an address, is refused, unless the member has
+// [discovery.Peer.AsIs]. [discovery.CheckStable] lists these names.
 //
 // A provider must limit its own requests. With an empty data directory, Init waits for an answer until
 // the context or [Config.Timeout] ends, and only logs that wait. A provider's panic becomes an [*Error],

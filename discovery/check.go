@@ -19,7 +19,7 @@ import (
 // name, a host, a port, at least one address and well-formed URLs; names,
 // host:port pairs, URLs and address:port pairs are unique; no address is
 // link-local, and none is a loopback address unless all are; and no name is
-// made from an address or a random ID (CheckStable).
+// known to change (CheckStable).
 //
 // Too few peers and a peer without an address are *Error of kind Retry; every
 // other breach is Unusable.

@@ -38,8 +38,8 @@ type Peer struct {
 	// TTL is how long caches may still give an older answer; 0 if the source has
 	// no caches. A mismatch is final only after that time.
 	TTL time.Duration `json:"-"`
-	// AsIs allows a name that is made from an address or a random ID, because the operator
-	// wrote it or allowed it.
+	// AsIs allows a name that CheckStable would refuse, because the operator wrote it or
+	// allowed it.
 	AsIs bool `json:"-"`
 	// SearchDomain is the domain of the search list below which the peer was found. It is "" if
 	// the source's name was used as written.

@@ -14,10 +14,17 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
-// CheckStable refuses names that are made from an address or a random ID: they change with the
-// host or the container, while a member keeps its name, its URL and its ID for life. It
-// accepts a name that a human wrote (Peer.AsIs), and an address instead of a name. It is part
-// of Check.
+// CheckStable refuses names that are known to change with the host or the container, because a
+// member keeps its name and its URL for life:
+//
+//   - a name that is made from an address, such as ip-10-0-0-1
+//   - a label that is only the ID of a container or a task, as in Docker Swarm
+//   - a label that contains a UUID
+//   - the name of a Deployment's pod
+//
+// An ID does not count in the name of a StatefulSet's pod, in a numbered series, or in the domain
+// that all peers share. Every other name is accepted, however random it looks. So are an address
+// instead of a name, and a peer with AsIs. CheckStable is part of Check.
 func CheckStable(peers []Peer) error {
 	shared := sharedLabels(peers)
 	for _, p := range peers {
@@ -81,7 +88,7 @@ func unstable(name string, p Peer, peers []Peer, shared int) string {
 		case isAddress(l):
 			return "an address (" + l + ")"
 		case pod, i == 0 && isSeries(peers): // an ID in such a name is that of the whole set
-		case isRandom(l, i, peers):
+		case isContainerID(l), hasUUID(l), isDeploymentPod(l):
 			return "a random ID (" + l + ")"
 		}
 	}
@@ -133,14 +140,17 @@ func isAddress(label string) bool {
 	return m != nil && !slices.ContainsFunc(m[1:], func(s string) bool { n, err := strconv.Atoi(s); return err != nil || n > 255 })
 }
 
-const hexDigits = "0123456789abcdef"
+const (
+	digits    = "0123456789"
+	hexDigits = digits + "abcdef"
+)
 
 // containsSpelling reports whether a spelling is a separate part of a name, and not inside a longer
 // number.
 func containsSpelling(name, spelled string) bool {
 	name = strings.NewReplacer(".", "-", "_", "-").Replace(name)
-	more := hexDigits[:10]
-	if strings.ContainsAny(spelled, hexDigits[10:]) {
+	more := digits
+	if strings.ContainsAny(spelled, "abcdef") {
 		more = hexDigits
 	}
 	for {
@@ -192,87 +202,32 @@ func spellings(a netip.Addr) []string {
 	return append(list, strings.Join(plain, "-"), strings.Join(padded, "-"), strings.Join(back, "-"))
 }
 
-// isRandom reports whether a label has a random ID.
-func isRandom(label string, place int, peers []Peer) bool {
-	dashes := strings.Count(label, "-")
-	switch {
-	case dashes >= 4 && regexp.MustCompile(`(^|[-_])[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}([-_]|$)`).MatchString(label):
-		return true // a UUID
-	case dashes >= 2 &&
-		regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz]*[2456789][bcdfghjklmnpqrstvwxz2456789]*-[bcdfghjklmnpqrstvwxz2456789]{5}$`).MatchString(
-			label):
-		parts := strings.Split(label, "-")
-		if n := len(parts[len(parts)-2]); n >= 8 && n <= 10 {
-			return true // a pod of a Deployment
-		}
+// hasUUID reports whether a label contains a UUID, as the name of a Nomad task does.
+func hasUUID(label string) bool {
+	return strings.Count(label, "-") >= 4 &&
+		regexp.MustCompile(`(^|[-_])[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}([-_]|$)`).MatchString(label)
+}
+
+// isDeploymentPod recognises NAME-HASH-SUFFIX. Kubernetes writes the last two parts without vowels.
+func isDeploymentPod(label string) bool {
+	const alphabet = "bcdfghjklmnpqrstvwxz2456789"
+	parts := strings.Split(label, "-")
+	if len(parts) < 3 {
+		return false
 	}
-	all := words(label)
-	for i, w := range all {
-		// etcd-x7k2p, by Kubernetes
-		drawn := i > 0 && i == len(all)-1 && len(w) == 5 && changes(w) >= 2 && strings.Trim(w, "bcdfghjklmnpqrstvwxz2456789") == ""
-		if isLongID(w) || ((isID(w) || drawn) && !patterned(w, place, i, peers)) {
-			return true
-		}
-	}
-	return false
+	hash := parts[len(parts)-2]
+	suffix := parts[len(parts)-1]
+	return len(hash) >= 8 && len(hash) <= 10 && len(suffix) == 5 &&
+		strings.ContainsAny(hash, digits) && strings.Trim(hash+suffix, alphabet) == ""
 }
 
-// words are the parts of a label: etcd-3f4e5d6c7b8a has two.
-func words(label string) []string {
-	return strings.FieldsFunc(label, func(r rune) bool { return r == '-' || r == '_' })
-}
-
-// isID recognises words that look like IDs: long enough, with letters and digits mixed.
-func isID(word string) bool {
-	word = strings.NewReplacer("k8s", "", "k3s", "", "k0s", "").Replace(word)
-	mixed := len(word) >= 10 && changes(word) >= 4
-	shortHex := len(word) >= 8 && changes(word) >= 2 && strings.Trim(word, hexDigits) == ""
-	return isLongID(word) || mixed || shortHex
-}
-
-// isLongID recognises the IDs of containers and tasks, which no human would write.
-func isLongID(word string) bool {
-	longHex := len(word) >= 12 && strings.Trim(word, hexDigits) == ""
-	return changes(word) >= 2 && (len(word) == 25 || longHex)
-}
-
-// changes counts the changes between letters and digits in a word.
-func changes(word string) int {
-	n := 0
-	for i := 1; i < len(word); i++ {
-		if (word[i] <= '9') != (word[i-1] <= '9') {
-			n++
-		}
-	}
-	return n
-}
-
-// patterned distinguishes a chosen name from an ID: another peer has a similar word at the
-// same place, like dc1r2u3n4h5 and dc2r2u7n1h1, or fra1db2node3 and ams1db2node3. Two IDs have
-// hardly a letter in common.
-func patterned(word string, place, at int, peers []Peer) bool {
-	number := regexp.MustCompile(`\d+`)
-	word = number.ReplaceAllString(word, "#")
-	alike := 0
-	for _, p := range peers {
-		labels := strings.Split(strings.ToLower(named(p)), ".")
-		if place >= len(labels) || at >= len(words(labels[place])) {
-			continue
-		}
-		other := number.ReplaceAllString(words(labels[place])[at], "#")
-		front := 0
-		end := 0
-		for front < min(len(word), len(other)) && word[front] == other[front] {
-			front++
-		}
-		for end < min(len(word), len(other)) && word[len(word)-1-end] == other[len(other)-1-end] {
-			end++
-		}
-		if 2*max(front, end) >= len(word) {
-			alike++ // the peer itself is one
-		}
-	}
-	return alike > 1
+// isContainerID recognises a label that is only the ID of a container (12 or 64 hexadecimal digits), of
+// an ECS task (32), or of a Swarm task (25 letters and digits). A word that only begins or ends with a
+// number is no ID.
+func isContainerID(label string) bool {
+	hexadecimal := slices.Contains([]int{12, 32, 64}, len(label)) && strings.Trim(label, hexDigits) == ""
+	base36 := len(label) == 25 && strings.Trim(label, digits+"abcdefghijklmnopqrstuvwxyz") == ""
+	return (hexadecimal || base36) && regexp.MustCompile(`\d\D+\d|\D\d+\D`).MatchString(label)
 }
 
 // stableNameHint suggests what to do about an unstable name, depending on where it comes from. The last
@@ -297,9 +252,9 @@ func stableNameHint(p Peer, shared int) string {
 // swarm recognises SERVICE.SLOT.TASK and SERVICE.NODE.TASK, Docker's names for a task's
 // container; the network may follow.
 func swarm(labels []string) bool {
-	if len(labels) < 3 || !isID(labels[2]) {
+	if len(labels) < 3 || !isContainerID(labels[2]) {
 		return false
 	}
 	_, err := strconv.Atoi(labels[1])
-	return err == nil || isID(labels[1])
+	return err == nil || isContainerID(labels[1])
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 )
 
-// TestStableNames: a name that is made from an address or a random ID is refused, with advice;
-// a name that only looks similar is allowed.
+// TestStableNames: a name that is known to change is refused, with advice. A name that only looks
+// random is accepted.
 func TestStableNames(t *testing.T) {
 	v4 := []string{"192.0.2.10", "192.0.2.11", "192.0.2.12"}
 	tests := []struct {
@@ -45,11 +45,23 @@ func TestStableNames(t *testing.T) {
 		{"a release with a UUID", "kv-8c5d3e2a-1b4f-4c6d-9e8f-0a1b2c3d4e5f-0.kv.ns.svc", nil, ""},
 		{"a release for each member", "kv-3f4e5d6c7b8a-0.kv-3f4e5d6c7b8a.ns.svc.k8s kv-0b1c9d8e7f6a-0.kv-0b1c9d8e7f6a.ns.svc.k8s", nil, ""},
 		{"a release outside its cluster", "kv-3f4e5d6c7b8a-0.example.com kv-3f4e5d6c7b8a-1.example.com", nil, ""},
+		{"IDs with one ordinal", "kv-3f4e5d6c7b8a-0.example.com kv-0b1c9d8e7f6a-0.example.com", nil, ""},
+		{"a word and twelve hexadecimal digits", "etcd-3f4e5d6c7b8a.example.com etcd-0b1c9d8e7f6a.example.com", nil, ""},
+		{"sixteen hexadecimal digits", "8c5d3e2a1b4f4c6d.example.com 8c5d3e2a1b4f4c6e.example.com", nil, ""},
+		{"a cloud's machines", "i-0123456789abcdef0.ec2.internal i-0fedcba9876543210.ec2.internal", nil, ""},
+		{"short IDs", "vps-0a1b2c3d.example.com vps-9f8e7d6c.example.com", nil, ""},
+		{"a Cluster API machine", "prod-control-plane-x7k2p.example.com prod-control-plane-lm4zt.example.com", nil, ""},
+		{"MAC addresses", "node-0cc47a6b19de.example.com node-3cecef41a07b.example.com", nil, ""},
+		{"serial numbers", "sgh815t2k7.example.com j30f4v9x2m.example.com", nil, ""},
+		{"a serial number of twelve digits", "401928374655.example.com 730019283746.example.com", nil, ""},
+		{"a site below a number", "etcd.1.fra1db2node3.example.com", nil, ""},
+		{"twenty-five letters and a number", "frankfurtproductionetcd01.example.com witness.example.com", nil, ""},
+		{"a domain with a container's ID", "a.f3a9b1c2d4e5.example.com b.f3a9b1c2d4e5.example.com", nil, ""},
+		{"a series with a UUID", "kv-8c5d3e2a-1b4f-4c6d-9e8f-0a1b2c3d4e5f-0.lan kv-8c5d3e2a-1b4f-4c6d-9e8f-0a1b2c3d4e5f-1.lan", nil, ""},
 
 		{"a pod's address", "192-0-2-10.kv.ns.svc.cluster.local", nil, "its address"},
 		{"other addresses of pods", "10-9-8-7.kv.ns.svc.cluster.local 10-9-8-8.kv.ns.svc.cluster.local", nil, "an address (10-9-8-7)"},
 		{"a Deployment's pod with digits", "kv-7d9f8c6b5-24567.kv.ns.svc.cluster.local", nil, "a random ID"},
-		{"IDs with one ordinal", "kv-3f4e5d6c7b8a-0.example.com kv-0b1c9d8e7f6a-0.example.com", nil, "a random ID"},
 		{"hexadecimal", "c000020a.addr.dc1.consul c000020b.addr.dc1.consul", nil, "NODE.node.DC.consul"},
 		{"hexadecimal, IPv6", "20010db8000000000000000000000010.addr.dc1.consul", []string{"2001:db8::10"}, "its address 2001:db8::10"},
 		{"dashed", "192-0-2-10.example.com etcd-1.example.com", nil, "its address 192.0.2.10;"},
@@ -80,18 +92,16 @@ func TestStableNames(t *testing.T) {
 		{"a hash", "3339386563373330.etcd.ns.svc.cluster.local", nil, "set the pod's hostname and subdomain"},
 		{"a Deployment's pod", "etcd-7d9f8c6b5-x2x4z.example.com etcd-7d9f8c6b5-lk9tw.example.com", nil, "a random ID (etcd-7d9f8c6b5-"},
 		{"a container's ID", "f3a9b1c2d4e5.example.com 0b1c9d8e7f6a.example.com", nil, "a random ID ("},
-		{"a container's ID, with a word before it", "etcd-3f4e5d6c7b8a.example.com etcd-0b1c9d8e7f6a.example.com", nil, "a random ID"},
-		{"IDs that resemble each other", "8c5d3e2a1b4f4c6d.example.com 8c5d3e2a1b4f4c6e.example.com", nil, "a random ID"},
-		{"a cloud's machines", "i-0123456789abcdef0.ec2.internal i-0fedcba9876543210.ec2.internal", nil, "a random ID"},
-		{"short IDs", "vps-0a1b2c3d.example.com vps-9f8e7d6c.example.com", nil, "a random ID"},
-		{"a Cluster API machine", "prod-control-plane-x7k2p.example.com prod-control-plane-lm4zt.example.com", nil, "a random ID"},
 		{"a Nomad task", "_nomad-task-3f4e5d6c-7b8a-4c1d-9e2f-0123456789ab-etcd-peer.example.com", nil, "a random ID"},
 		{
 			"a task of a global service", "db_etcd.lb7djn8w5vqk2m3n4p5r6s7t8.k3j4h5lq0zvt8xv0aaymbvy1w.db_default", nil,
 			"one service for each member",
 		},
 		{"a UUID", "8c5d3e2a-1b4f-4c6d-9e8f-0a1b2c3d4e5f.example.com", nil, "a random ID"},
-		{"a task, in the middle", "db_etcd.1.k3j4h5lq0zv.db_default db_etcd.2.p0o9i8u7y6t.db_default", nil, "one service for each member"},
+		{
+			"a task, in the middle", "db_etcd.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default db_etcd.2.p0o9i8u7y6tq2mzr5ce1hd4xn.db_default", nil,
+			"one service for each member",
+		},
 		{"a task of a service of one", "etcd1.1.k3j4h5lq0zvt8xv0aaymbvy1w.db_default", nil, "a random ID"},
 	}
 	for _, tt := range tests {
@@ -148,15 +158,15 @@ func TestStableNameHintHasOnlyARealDomain(t *testing.T) {
 	for host, want := range map[string]string{
 		"127.0.0.1": "etcd-0", "2001:db8::1": "etcd-0", "::ffff:192.0.2.1": "etcd-0", "a.example.com": "etcd-0.example.com",
 	} {
-		err := discovery.CheckStable([]discovery.Peer{{Name: "i-0a1b2c3d4e5f67890", Host: host}})
+		err := discovery.CheckStable([]discovery.Peer{{Name: "f3a9b1c2d4e5", Host: host}})
 		if err == nil || !strings.HasSuffix(err.Error(), "such as "+want) {
 			t.Errorf("%s: got %v, want the name %s", host, err, want)
 		}
 	}
 }
 
-// TestNodeNames: peers with addresses for hosts may be named after their nodes, and a pool's ID
-// that all of these have is no random ID.
+// TestNodeNames: peers with addresses for hosts may be named after their nodes, but not after their
+// containers.
 func TestNodeNames(t *testing.T) {
 	name := func(a, b string) error {
 		return discovery.CheckStable([]discovery.Peer{
@@ -167,7 +177,7 @@ func TestNodeNames(t *testing.T) {
 	if err := name("gke-prod-pool-3f4e5d6c-x7k2", "gke-prod-pool-3f4e5d6c-b9qz"); err != nil {
 		t.Error(err)
 	}
-	if err := name("etcd-3f4e5d6c", "etcd-a81b09d7"); err == nil || !strings.Contains(err.Error(), "a random ID") {
+	if err := name("f3a9b1c2d4e5", "0b1c9d8e7f6a"); err == nil || !strings.Contains(err.Error(), "a random ID") {
 		t.Errorf("got %v", err)
 	}
 }
