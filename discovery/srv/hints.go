@@ -21,6 +21,8 @@ const publishHint = "set publishNotReadyAddresses: true in the headless Service,
 //	in a pod, its name exists without them  | the port's name, publishNotReadyAddresses
 //	in a pod, otherwise                     | publishNotReadyAddresses, the domain, the port's name
 //	elsewhere                               | the domain
+//
+// In a pod, the first hint also suspects the Service's name, because many charts have a second Service for clients.
 func (s *search) emptyHints(ctx context.Context, pass *resolve.Pass) []string {
 	written := s.written
 	p := written.provider
@@ -35,13 +37,14 @@ func (s *search) emptyHints(ctx context.Context, pass *resolve.Pass) []string {
 	if !p.env.Pod {
 		return domain
 	}
+	checkService := fmt.Sprintf("check that %q is the Service in the StatefulSet's serviceName, and ", p.domain)
 	switch serviceOutcome(ctx, pass, empty) {
 	case resolve.Found:
-		return []string{p.portHint()}
+		return []string{checkService + p.portHint()}
 	case resolve.NoData:
-		return []string{p.portHint(), publishHint}
+		return []string{checkService + p.portHint(), publishHint}
 	default:
-		return slices.Concat([]string{publishHint}, domain, []string{p.portHint()})
+		return slices.Concat([]string{checkService + publishHint}, domain, []string{p.portHint()})
 	}
 }
 

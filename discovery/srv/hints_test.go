@@ -76,6 +76,11 @@ func TestHints(t *testing.T) {
 		}
 		if !fits {
 			t.Errorf("%s: %v, want the hints %q", tt.name, err, tt.want)
+			continue
+		}
+		noRecords := !strings.Contains(tt.zone, peers)
+		if got, want := strings.Contains(e.Hints[0], "serviceName"), tt.pod && noRecords; got != want {
+			t.Errorf("%s: the first hint is %q; it suspects the Service's name: %t, want %t", tt.name, e.Hints[0], got, want)
 		}
 	}
 }

@@ -44,7 +44,8 @@ func (p *provider) peers(a resolve.Answer) ([]discovery.Peer, error) {
 	}
 	if len(peers) == 1 && peers[0].Host == p.domain && p.env.Size != 1 {
 		return nil, p.unusable(a, "the only SRV target is the domain itself, "+p.domain,
-			p.headless(p.domain, "each member needs a record with its own host", "the service is not headless, it needs clusterIP: None"))
+			p.headless(p.domain, "each member needs a record with its own host",
+				"this Service is not headless: give the one in the StatefulSet's serviceName, which needs clusterIP: None"))
 	}
 	return peers, p.checkCount(a, peers)
 }
