@@ -437,7 +437,11 @@ func refused(flag string, s setting) error {
 			"remove it, and recover a lost quorum with etcdinit rescue",
 			"etcdinit never passes this setting on to a member that it manages")
 	}
+	evidence := fmt.Sprintf("the value is %q", s.value)
+	if flag == "discovery-config" {
+		evidence = "the section sets " + s.value
+	}
 	return withHint(invalidf("%s: etcd's discovery service cannot be used with etcdinit", s.place),
 		"remove its settings and use discovery-srv, or --discovery with another source",
-		fmt.Sprintf("the value is %q", s.value), "the service makes the member list when etcd starts, but etcdinit writes it before that")
+		evidence, "the service makes the member list when etcd starts, but etcdinit writes it before that")
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	yamlv3 "go.yaml.in/yaml/v3"
@@ -87,11 +88,21 @@ func (d *document) flatten(prefix string, text json.RawMessage) error {
 
 // value is the file's value of a setting, or "".
 func (d *document) value(k key) string {
+	if k.flag == "discovery-config" {
+		return d.discoveryService()
+	}
 	raw, ok := d.raw[k.yamlPath()]
 	if !ok {
 		return ""
 	}
 	return textOf(raw)
+}
+
+// discoveryService names the keys of the section discovery-config that turn etcd's discovery service on.
+// Without them, etcd ignores the section.
+func (d *document) discoveryService() string {
+	unset := func(name string) bool { return textOf(d.raw["discovery-config."+name]) == "" }
+	return strings.Join(slices.DeleteFunc([]string{"client.endpoints", "token"}, unset), " and ")
 }
 
 // textOf is a value of the file in the form of a flag's value.

@@ -180,7 +180,7 @@ func (c *Config) fromFile() error {
 	}
 	for path, k := range fileKeys() {
 		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.value == nil { // perhaps by a merge, <<: *x
-			c.settings[k.flag] = setting{textOf(raw), originFile, d.place(path)}
+			c.settings[k.flag] = setting{d.value(k), originFile, d.place(path)}
 		}
 	}
 	if raw, given := d.raw["proxy"]; given { // etcd's main program reads this key, not its package embed

@@ -36,9 +36,19 @@ func (d *document) checkKeys() {
 	}
 }
 
-// empty reports whether a value is empty. Such a value is harmless under any key.
+// empty reports whether a value is empty, or a section with only empty values, as templates write it.
+// Such a value is harmless under any key.
 func empty(raw json.RawMessage) bool {
-	return slices.Contains([]string{"null", `""`, "false", "{}", "[]"}, string(bytes.TrimSpace(raw)))
+	var values map[string]json.RawMessage
+	if json.Unmarshal(raw, &values) != nil { // null counts as a section.
+		return slices.Contains([]string{`""`, "false", "[]"}, string(bytes.TrimSpace(raw)))
+	}
+	for _, value := range values {
+		if !empty(value) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkValue objects to a value with which etcd does not start. If only some minors have the key,

@@ -1,0 +1,57 @@
+package etcdconf
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestEmptySections reads sections as templates write them when their variables are not set.
+func TestEmptySections(t *testing.T) {
+	const tls = "\n  cert-file: ''\n  key-file:\n  trusted-ca-file: \"\"\n  client-cert-auth: false\n  auto-tls:\n  allowed-cn: []\n  crl-file: ''\n"
+	for _, section := range []string{
+		"discovery-config:\n",
+		"discovery-config:\n  token: ''\n",
+		"discovery-config:\n  token:\n  client:\n    endpoints: []\n",
+		"discovery-config:\n  token: ''\n  client:\n    dial-timeout: 2000000000\n    secure: {insecure-transport: true, cert: ''}\n",
+		"x-none: &none\n  discovery-config: {token: ''}\n<<: *none\n",
+		"discovery-endpoints: []\ndiscovery-token: ''\n",
+		"client-transport-security:" + tls,
+		"peer-transport-security:" + tls,
+		"socket-options:\n  reuse-port: false\n  reuse-address:\n",
+		"peer_transport_security:" + tls,
+		"security:\n  client-transport-security: {cert-file: ''}\n",
+	} {
+		c, _, err := load(t, static+section, nil)
+		if err != nil {
+			t.Errorf("%s: %v", section, err)
+			continue
+		}
+		if len(c.Warnings) > 0 || c.Unmanaged() != "" || c.PeerTLS.Enabled() || c.ClientTLS.Enabled() {
+			t.Errorf("%s: warnings %q, unmanaged %q, TLS %+v and %+v; want none", section, c.Warnings, c.Unmanaged(), c.PeerTLS, c.ClientTLS)
+		}
+		if _, err := c.Resolved(Handoff{Name: "a"}); err != nil {
+			t.Errorf("%s: the file for etcd: %v", section, err)
+		}
+	}
+}
+
+// TestDiscoveryServiceSection checks that either key turns the service on, and that no token is printed.
+func TestDiscoveryServiceSection(t *testing.T) {
+	for section, want := range map[string]string{
+		"{token: s3cret}": "the section sets token",
+		"{token: '', client: {endpoints: [http://a:2379]}}":     "the section sets client.endpoints",
+		"{Token: s3cret, Client: {Endpoints: [http://a:2379]}}": "the section sets client.endpoints and token",
+	} {
+		_, file, err := load(t, static+"discovery-config: "+section+"\n", nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%s: got %v, want %q without the token", section, err, want)
+		}
+		c, err := Read(file, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Unmanaged(); got != "etcd's discovery service" {
+			t.Errorf("%s: unmanaged because of %q, want the discovery service", section, got)
+		}
+	}
+}
