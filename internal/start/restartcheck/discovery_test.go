@@ -130,6 +130,14 @@ func TestCompare(t *testing.T) {
 			want: want{other, exit.Disagree, "foreign-data", "another member"}, lasts: ttl,
 		},
 		{
+			name: "a cluster of one at localhost", stored: peers("m1=localhost"), found: trio,
+			want: want{other, exit.Foreign, "foreign-data", ""},
+		},
+		{
+			name: "a cluster of one at a loopback address", stored: peers("default=[::1]"), found: trio,
+			want: want{other, exit.Foreign, "foreign-data", ""},
+		},
+		{
 			name: "a cluster of one among three nodes", stored: peers("m1"), found: moved,
 			want: want{other, exit.Disagree, "foreign-data", "differs from the discovered one"}, lasts: ttl,
 		},
