@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +29,10 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		os.Exit(1)
 	}
+	// A script's names exist only at its own --dns-server, so this machine's name servers are never asked.
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("the tests have no name server")
+	}}
 	// The host's configuration is etc/etcd in the script's directory, and never that of this machine.
 	testscript.Main(m, map[string]func(){"etcdinit": func() { run("etc/etcd") }})
 }

@@ -168,6 +168,7 @@ func (a *agent) revoke(out decision.Outcome) error {
 
 // keep ends the run with the directory as it is.
 func (a *agent) keep(ctx context.Context) (done bool, err error) {
+	a.warnOfUnresolvedNames(ctx)
 	a.linger(ctx)
 	if a.disk == decision.DiskReleased && !a.dirUnchanged() { // a volume that was mounted meanwhile must be examined first
 		return false, nil
