@@ -2,10 +2,13 @@ package plugins
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -34,8 +37,16 @@ func ReadResponse(req Request, doc []byte, status int) (Response, error) {
 	if err != nil {
 		return Response{}, err
 	}
+	var written struct{ Version, Peers json.RawMessage }
+	_ = json.Unmarshal(doc, &written) // decode has checked the document
+	if written.Version == nil {
+		return Response{}, breach("4.6", `the response has no field version; add "version":%d`, req.Version)
+	}
+	if string(written.Peers) == "null" && req.Verb == VerbDiscover && resp.Error == nil && resp.Info == nil {
+		resp.Peers = []Peer{} // Go writes a nil slice as null.
+	}
 	if resp.Version != req.Version && (resp.Error == nil || resp.Version < 1) { // errors are allowed in any version: rule 6.3
-		return Response{}, breach("4.6", "the response says version %d, the request said %d", resp.Version, req.Version)
+		return Response{}, breach("4.6", "the response says version %s, the request said %d", written.Version, req.Version)
 	}
 	err = resp.oneOf(req.Verb, status)
 	if err != nil {
@@ -72,10 +83,7 @@ func decode(doc []byte) (Response, error) {
 			return Response{}, breach("2.3", "stdout has only half a document, it ends with %q", tail(doc))
 		}
 		if typ, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			if typ.Field == "" {
-				return Response{}, breach("4", "stdout has a JSON %s, not an object", typ.Value)
-			}
-			return Response{}, breach("4", "field %s is a %s", typ.Field, typ.Value)
+			return Response{}, wrongType(typ)
 		}
 		return Response{}, breach("2.3", "stdout is not JSON, it begins with %q: %v", head(doc), err)
 	}
@@ -91,6 +99,24 @@ func decode(doc []byte) (Response, error) {
 		return Response{}, err
 	}
 	return *resp, nil
+}
+
+// wrongType names the value that has the wrong type, and the type that the contract has there.
+func wrongType(e *json.UnmarshalTypeError) error {
+	if e.Field == "" {
+		return breach("4", "stdout has a JSON %s, not an object", e.Value)
+	}
+	subject := "field " + e.Field
+	lists := []string{"info.contractVersions", "info.parameters", "peers", "peers.addrs", "peers.clientURLs", "peers.peerURLs"}
+	if slices.Contains(lists, e.Field) && e.Type.Kind() != reflect.Slice {
+		subject = "an element of " + subject
+	}
+	got := cmp.Or(map[string]string{"array": "a list", "object": "an object"}[e.Value], "a "+e.Value)
+	want := map[reflect.Kind]string{
+		reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a string",
+		reflect.Int: "an integer", reflect.Float64: "a number", reflect.Bool: "true or false",
+	}[e.Type.Kind()]
+	return breach("4", "%s is %s, not %s", subject, got, want)
 }
 
 // oneOf checks that there is exactly one answer, that it matches the question, and that the

@@ -67,8 +67,10 @@ func (s schema) value(sch map[string]any, v any, at string) error {
 		case "type":
 			isBool := v == true || v == false
 			isInt := isNum && f == float64(int64(f))
-			ok := map[string]bool{"object": isObj, "array": isList, "string": isStr, "number": isNum, "integer": isInt, "boolean": isBool}
-			bad = !ok[must[string](arg)]
+			ok := map[any]bool{
+				"object": isObj, "array": isList, "string": isStr, "number": isNum, "integer": isInt, "boolean": isBool, "null": v == nil,
+			}
+			bad = !slices.ContainsFunc(types(arg), func(name any) bool { return ok[name] })
 		case "enum":
 			bad = !slices.ContainsFunc(must[[]any](arg), func(e any) bool { return reflect.DeepEqual(e, v) })
 		case "required":
@@ -130,6 +132,14 @@ func (s schema) value(sch map[string]any, v any, at string) error {
 	return nil
 }
 
+// types are the names in the keyword type, which has one name or a list.
+func types(keyword any) []any {
+	if names, ok := keyword.([]any); ok {
+		return names
+	}
+	return []any{keyword}
+}
+
 // must is v as a T: the schemas are ours.
 func must[T any](v any) T {
 	t, ok := v.(T)
@@ -158,7 +168,7 @@ func compare(t *testing.T, at string, sch map[string]any, typ reflect.Type) {
 		reflect.Struct: "object", reflect.Map: "object", reflect.Slice: "array", reflect.String: "string",
 		reflect.Int: "integer", reflect.Float64: "number", reflect.Bool: "boolean",
 	}
-	if _, ok := sch["enum"]; !ok && sch["$ref"] == nil && sch["type"] != kinds[typ.Kind()] {
+	if _, ok := sch["enum"]; !ok && sch["$ref"] == nil && types(sch["type"])[0] != kinds[typ.Kind()] {
 		t.Errorf("%s is %v in the schema, %v in Go", at, sch["type"], typ)
 	}
 	if typ.Kind() == reflect.Slice {
@@ -197,6 +207,10 @@ func TestResponses(t *testing.T) {
 		{name: "info", verb: VerbInfo, doc: `{"version":1,"info":{"name":"a","version":"1","contractVersions":[1]}}`},
 		{name: "peers", verb: VerbDiscover, doc: `{"version":1,"peers":[{"host":"a"},{"host":"2001:db8::1"},{"host":"_x.a-b.example.org."}]}`},
 		{name: "nobody", verb: VerbDiscover, doc: `{"version":1,"peers":[]}`},
+		{name: "null peers", verb: VerbDiscover, doc: `{"version":1,"peers":null}`},
+		{name: "a Go struct without omitempty", verb: VerbDiscover, doc: `{"version":1,"info":null,"peers":null,"error":null}`, beyond: true},
+		{name: "null peers and an error", verb: VerbDiscover, status: 1, doc: `{"version":1,"peers":null,"error":{"code":"retry","message":"m"}}`},
+		{name: "null peers and info", verb: VerbInfo, doc: `{"version":1,"peers":null,"info":{"name":"a","version":"1","contractVersions":[1]}}`},
 		{
 			name: "one host, two ports", verb: VerbDiscover,
 			doc: `{"version":1,"peers":[{"host":"a","port":1,"addrs":["192.0.2.1"]},{"host":"a","port":2,"addrs":["192.0.2.1"]}]}`,
@@ -217,7 +231,12 @@ func TestResponses(t *testing.T) {
 		{name: "another version", verb: VerbDiscover, doc: `{"version":2,"peers":[]}`, rule: "4.6", beyond: true},
 		{name: "a list", verb: VerbDiscover, doc: `[]`, rule: "4"},
 		{name: "nothing", verb: VerbDiscover, doc: `{"version":1}`, rule: "2.9"},
-		{name: "null peers", verb: VerbDiscover, doc: `{"version":1,"peers":null}`, rule: "2.9"},
+		{name: "null peers for info", verb: VerbInfo, doc: `{"version":1,"peers":null}`, rule: "2.9", beyond: true},
+		{name: "status 1 with null peers", verb: VerbDiscover, status: 1, doc: `{"version":1,"peers":null}`, rule: "2.9", beyond: true},
+		{
+			name: "null peers and info for discover", verb: VerbDiscover, rule: "2.9", beyond: true,
+			doc: `{"version":1,"peers":null,"info":{"name":"a","version":"1","contractVersions":[1]}}`,
+		},
 		{
 			name: "info and peers", verb: VerbDiscover, doc: `{"version":1,"peers":[],"info":{"name":"a","version":"1","contractVersions":[1]}}`,
 			rule: "2.9",
@@ -323,6 +342,27 @@ func TestResponses(t *testing.T) {
 				t.Errorf("the schema says: %v", err)
 			}
 		})
+	}
+}
+
+// TestBreachMessages checks that a message describes what the plugin has really written.
+func TestBreachMessages(t *testing.T) {
+	for doc, want := range map[string]string{
+		`{"peers":[]}`:                                      `the response has no field version; add "version":1`,
+		`{"version":0,"peers":[]}`:                          "the response says version 0, the request said 1",
+		`{"version":null,"peers":[]}`:                       "the response says version null, the request said 1",
+		`{"version":1,"peers":["a"]}`:                       "an element of field peers is a string, not an object",
+		`{"version":1,"peers":"a"}`:                         "field peers is a string, not a list",
+		`{"version":1,"peers":{"host":"a"}}`:                "field peers is an object, not a list",
+		`{"version":1,"peers":[{"host":["a"]}]}`:            "field peers.host is a list, not a string",
+		`{"version":1,"peers":[{"host":"a","addrs":[1]}]}`:  "an element of field peers.addrs is a number, not a string",
+		`{"version":1,"info":{"contractVersions":["1"]}}`:   "an element of field info.contractVersions is a string, not an integer",
+		`{"version":1,"error":"the registry is not ready"}`: "field error is a string, not an object",
+	} {
+		_, err := ReadResponse(Request{Version: Version, Verb: VerbDiscover}, []byte(doc), 0)
+		if got, ok := errors.AsType[*BreachError](err); !ok || got.Msg != want {
+			t.Errorf("%s: got %v, want %q", doc, err, want)
+		}
 	}
 }
 
