@@ -33,8 +33,8 @@ jobs:
     - uses: actions/setup-go@v7
       id: go
       with: {go-version: 1.26.x, check-latest: true}
-    - uses: mamba-org/setup-micromamba@v2 # SeaweedFS comes from conda-forge
-      if: contains(fromJSON('["backup", "hosts", "kubernetes", "systemd"]'), matrix.stage)
+    - uses: mamba-org/setup-micromamba@v2 # Consul and SeaweedFS come from conda-forge
+      if: contains(fromJSON('["backup", "consul", "hosts", "kubernetes", "systemd"]'), matrix.stage)
       with: {init-shell: none}
     - uses: actions/cache@v5
       with:

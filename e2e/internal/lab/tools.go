@@ -46,7 +46,7 @@ func findTools() (tools, error) {
 func (t tools) path(name string) (string, error) {
 	var path string
 	switch {
-	case name == "coredns":
+	case name == "coredns", name == "consul":
 		path = filepath.Join(t.dir, name, name)
 	case name == "seaweedfs":
 		path = filepath.Join(t.dir, name, "weed")

@@ -1,0 +1,83 @@
+//go:build e2e && consul
+
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
+)
+
+// startConsul runs a Consul server on the DNS host, and an agent with this service on each member.
+// Each member's resolver forwards .consul to its own agent.
+func (c *cluster) startConsul(service string) {
+	c.t.Helper()
+	agent := func(h *lab.Host, flags ...string) {
+		h.Write("consul.d/agent.json", `{"disable_update_check": true}`)
+		common := []string{"agent", "-config-dir=consul.d", "-data-dir=consul", "-node=" + h.Name, "-bind=" + h.Addr4().String()}
+		h.Start(c.Tool("consul"), append(common, flags...)...)
+	}
+	agent(c.dns, "-server", "-bootstrap")
+	for _, h := range c.hosts {
+		h.Write("consul.d/etcd.json", service)
+		agent(h, "-retry-join="+c.dns.Addr4().String(), "-retry-interval=1s")
+		h.Start(c.Tool("dnsmasq"), "--no-daemon", "--conf-file=/dev/null", "--no-hosts", "--no-resolv", "--user=root", "--pid-file=",
+			"--server=/consul/127.0.0.1#8600")
+		h.Resolv(h.Addr4())
+	}
+}
+
+// TestConsul boots a cluster from Consul as docs/dns.md describes it, and replaces a lost disk.
+func TestConsul(t *testing.T) {
+	t.Parallel()
+	page := pagetest.Read(t, "../docs/dns.md")
+	source := strings.Trim(strings.TrimPrefix(span(t, page, "--discovery 'srv://service.consul"), "--discovery "), "'")
+	c := newCluster(t, shape{size: 3, family: "4"})
+	c.withoutSRV()
+	c.startConsul(span(t, page, `{"service"`))
+	start := func(h *lab.Host, flags ...string) *lab.Proc {
+		args := c.InitArgs(c.hosts, "3m", append(flags, "--discovery", source)...)
+		if out := output(h.WantStatus(0, etcdinit, args...)); strings.Contains(out, "does not resolve") {
+			t.Errorf("%s warns of names that it resolves:\n%s", h.Name, out)
+		}
+		return h.Etcd("3.7", "--config-file", "run.yaml")
+	}
+
+	lost := c.hosts[2]
+	var lostEtcd *lab.Proc
+	c.Each(c.hosts, func(h *lab.Host) {
+		if etcd := start(h); h == lost {
+			lostEtcd = etcd
+		}
+	})
+	c.Healthy(c.hosts...)
+	c.hosts[0].Put("key", "value")
+	before := list(t, c.hosts[0])
+
+	lostEtcd.Kill()
+	lost.Wipe("data", "run.yaml")
+	awaitMemberChanges()
+	start(lost, "--if-running=replace", "--replace-after=0s")
+	lost.MustRun(etcdinit, "promote", "--wait", "--timeout", "1m", "--config-file", "run.yaml")
+	c.Healthy(c.hosts...)
+	if got := lost.Get("key"); got != "value" {
+		t.Errorf("the new member reads %q, want %q", got, "value")
+	}
+	c.SameHash(c.hosts...)
+	c.Eventually("three voters under their nodes' names", time.Minute, func() error {
+		after := list(t, c.hosts[0])
+		for _, m := range after {
+			url := "http://" + m.Name + ".node.dc1.consul:2380"
+			isNew := !slices.ContainsFunc(before, func(old listed) bool { return old.ID == m.ID })
+			if len(after) != 3 || m.IsLearner || !slices.Equal(m.PeerURLs, []string{url}) || isNew != (m.Name == lost.Name) {
+				return fmt.Errorf("the members are %+v, and were %+v; want a new ID only for %s", after, before, lost.Name)
+			}
+		}
+		return nil
+	})
+}
