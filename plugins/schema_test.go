@@ -209,7 +209,7 @@ func TestResponses(t *testing.T) {
 		{name: "nobody", verb: VerbDiscover, doc: `{"version":1,"peers":[]}`},
 		{name: "null peers", verb: VerbDiscover, doc: `{"version":1,"peers":null}`},
 		{name: "a Go struct without omitempty", verb: VerbDiscover, doc: `{"version":1,"info":null,"peers":null,"error":null}`, beyond: true},
-		{name: "null peers and an error", verb: VerbDiscover, status: 1, doc: `{"version":1,"peers":null,"error":{"code":"retry","message":"m"}}`},
+		{name: "null peers and error", verb: VerbDiscover, status: 1, doc: `{"version":1,"peers":null,"error":{"code":"retry","message":"m"}}`},
 		{name: "null peers and info", verb: VerbInfo, doc: `{"version":1,"peers":null,"info":{"name":"a","version":"1","contractVersions":[1]}}`},
 		{
 			name: "one host, two ports", verb: VerbDiscover,

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 	"github.com/etcdinit/etcdinit/plugins"
-	"github.com/etcdinit/etcdinit/plugins/run"
 )
 
 // TestInventoryLayouts gives the plugin inventory the layouts that Ansible accepts.
@@ -31,7 +31,7 @@ func TestInventoryLayouts(t *testing.T) {
 		{"children", all + "[etcd:children]\nkube_control_plane # all\n[kube_control_plane]\na\nb\n", both},
 		{"grandchildren and a cycle", all + "[etcd]\na\n[etcd:children]\nx\n[x:children]\ny\netcd\n[y]\na\nb\n", both},
 		{"variables", all + "[etcd]\na\nb\n[etcd:vars]\nuser=it's\n", both},
-		{"quotes and an SSH port", "[etcd] ; the members\n\"a\" ansible_host='192.0.2.1' note=\"x #1\"\nb:2222 ansible_host=\"192.0.2.2\"\n", both},
+		{"quotes and a port", "[etcd] ; the members\n\"a\" ansible_host='192.0.2.1' note=\"x #1\"\nb:2222 ansible_host=\"192.0.2.2\"\n", both},
 		{"saved on Windows", "\ufeff" + strings.ReplaceAll("[etcd]\n\ta\nb\n"+all, "\n", "\r\n"), both},
 		{"IPv6", "[etcd]\n2001:db8::1\n[2001:db8::2]:2222\n", "2001:db8::1=2001:db8::1 2001:db8::2=2001:db8::2"},
 		{"a range of other hosts", all + "[etcd]\na\nb\n[web]\nweb[01:50] ansible_host=192.0.2.3\n", both},
@@ -56,7 +56,7 @@ func TestInventoryLayouts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			result, err := run.Do(t.Context(), run.Call{Path: plugin, Env: []string{"PATH=" + os.Getenv("PATH")}, Request: doc})
+			result, err := pluginexec.Do(t.Context(), pluginexec.Call{Path: plugin, Env: []string{"PATH=" + os.Getenv("PATH")}, Request: doc})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -7,7 +7,8 @@ import (
 
 // TestEmptySections reads sections as templates write them when their variables are not set.
 func TestEmptySections(t *testing.T) {
-	const tls = "\n  cert-file: ''\n  key-file:\n  trusted-ca-file: \"\"\n  client-cert-auth: false\n  auto-tls:\n  allowed-cn: []\n  crl-file: ''\n"
+	const tls = "\n  cert-file: ''\n  key-file:\n  trusted-ca-file: \"\"\n" +
+		"  client-cert-auth: false\n  auto-tls:\n  allowed-cn: []\n  crl-file: ''\n"
 	for _, section := range []string{
 		"discovery-config:\n",
 		"discovery-config:\n  token: ''\n",
