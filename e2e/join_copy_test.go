@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ageddb"
 )
 
 // snapshotsSent counts the databases that the servers have sent to others.
@@ -104,6 +105,44 @@ func TestFed(t *testing.T) {
 				t.Error("no database was sent, so the second one proves nothing")
 			}
 		})
+	}
+}
+
+// TestLargeCopyNeedsASpareFollower: a database above 100 MiB is copied only while three voters remain.
+// With two, the leader sends it.
+func TestLargeCopyNeedsASpareFollower(t *testing.T) {
+	t.Parallel()
+	const version = "3.7"
+	c := newCluster(t, shape{size: 4, family: "4"})
+	all := c.hosts
+	c.resize(all[:3])
+	c.CoreDNS(c.dns, c.zone)
+	c.init()
+	all[0].MustRun("cp", "data/member/snap/db", "large.db")
+	large := all[0].Path("large.db")
+	if err := ageddb.Fill(large, 110e6); err != nil {
+		t.Fatal(err)
+	}
+	c.Each(c.hosts, func(h *lab.Host) { h.Wipe("data", "run.yaml") })
+	c.init("--restore-snapshot", large, "--restore-skip-hash-check")
+	procs := c.start(version)
+
+	procs[2].Kill()
+	all[2].Wipe("data", "run.yaml")
+	awaitMemberChanges()
+	replaced := all[2].Run(etcdinit, c.joinArgs("replace", "--replace-after=0s")...)
+	wantEnd(t, replaced, 0, "no database copy: the leader sends all data", "the only follower")
+	c.comesIn(all[2], version)
+	c.SameHash(c.hosts...)
+	before := snapshotsSent(t, c.hosts)
+
+	c.resize(all)
+	c.UpdateCoreDNS(c.dns, c.zone)
+	wantEnd(t, all[3].Run(etcdinit, c.joinArgs("join")...), 0, "copied the database from another member")
+	c.comesIn(all[3], version)
+	c.SameHash(all...)
+	if after := snapshotsSent(t, all); before == 0 || after != before {
+		t.Errorf("the leader has sent %d databases with two voters and %d with three, want some and none", before, after-before)
 	}
 }
 

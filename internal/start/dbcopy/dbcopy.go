@@ -48,7 +48,7 @@ func ForJoin(ctx context.Context, cluster etcdclient.Cluster, list etcdclient.Li
 	}
 	var failed error
 	for range maxTries {
-		donor, err := chooseDonor(candidates, o.EtcdVersion)
+		donor, err := chooseDonor(candidates, len(list.Voters()), o.EtcdVersion)
 		if err != nil {
 			return donor, cmp.Or(failed, err)
 		}

@@ -61,11 +61,32 @@ func TestChooseGiver(t *testing.T) {
 		{"an unknown minor here", []Donor{leader, follower}, "3.99.0", 0, "3.99.0 will run here"},
 		{"3.4 here", []Donor{leader, follower}, "3.4.30", 0, "3.4.30"},
 	} {
-		got, err := chooseDonor(tt.givers, tt.here)
+		got, err := chooseDonor(tt.givers, 3, tt.here)
 		var none NoDonorError
 		if uint64(got.ID) != tt.want || (err != nil) != (tt.why != "") ||
 			err != nil && (!errors.As(err, &none) || !strings.Contains(err.Error(), tt.why)) {
 			t.Errorf("%s: %+v, %v; want %d, %q", tt.name, got, err, tt.want, tt.why)
+		}
+	}
+}
+
+// A follower gives a large database only if the quorum can do without it.
+func TestDonorBySize(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		voters int
+		size   int64
+		want   types.ID
+	}{
+		{2, 100 << 20, 2},
+		{2, 100<<20 + 1, 0},
+		{3, 100<<20 + 1, 2},
+		{4, 8 << 30, 2},
+	} {
+		s := etcdclient.Status{Leader: 1, Version: "3.6.1", DBSize: tt.size}
+		got, err := chooseDonor([]Donor{{ID: 1, Status: s}, {ID: 2, Status: s}}, tt.voters, "")
+		if _, none := errors.AsType[NoDonorError](err); got.ID != tt.want || none != (tt.want == 0) {
+			t.Errorf("%d voters, %d bytes: donor %s, %v; want %s", tt.voters, tt.size, got.ID, err, tt.want)
 		}
 	}
 }
@@ -80,9 +101,11 @@ func TestTail(t *testing.T) {
 		over       bool
 	}{
 		{0, 10 << 30, 64 << 20, time.Second, false},
-		{300, 1_250_000_000, 64 << 20, 400 * time.Millisecond, false}, // 7.5 s and 3.75 s to open it
-		{300, 1_250_000_000, 64 << 20, time.Second, true},
-		{100, 1_250_000_000, 64 << 20, time.Second, false},
+		{100, 400e6, 50e6, time.Second, false},  // 8 s for the transfer, and 8 s until etcd has started
+		{300, 400e6, 50e6, time.Second, true},   // 4800 entries
+		{300, 400e6, 200e6, time.Second, false}, // The transfer takes only 2 s.
+		{95, 2e9, 125e6, time.Second, true},     // The transfer alone would bring only 1520 entries.
+		{50, 2e9, 125e6, time.Second, false},
 		{1000, 1_250_000_000, 0, 0, false}, // nothing is known yet
 	} {
 		if got := predictEntries(tt.rate, tt.size, tt.read, tt.took) > maxTail; got != tt.over {

@@ -18,8 +18,8 @@ const (
 	// shortDB is the size in bytes of a database that takes longer to copy than the few entries
 	// that made it. An empty one has 20 kB.
 	shortDB = 1 << 20
-	// leaderDB is the size up to which the leader is asked for its database if no other member
-	// can give it. The leader sends a larger one in the usual way.
+	// leaderDB is the size up to which a member that every write needs is asked for its database.
+	// The leader sends a larger one in the usual way, which is faster and costs far less CPU.
 	leaderDB = 100 << 20
 	// maxTail is how many entries may come while a database is read and opened. etcd 3.6 keeps
 	// 5000 in the leader's log.
@@ -42,8 +42,9 @@ type NoDonorError string
 func (n NoDonorError) Error() string { return string(n) }
 
 // chooseDonor takes the follower that has applied most, among the healthy ones with the same
-// leader. It takes the leader only if there is no follower and the database is small.
-func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
+// leader. It takes the leader only if there is no follower. Every write needs the leader, and the
+// follower of two voters, so these give only a small database.
+func chooseDonor(candidates []Donor, voters int, etcdHere string) (Donor, error) {
 	var best, leader *Donor
 	for i := range candidates {
 		g := &candidates[i]
@@ -65,6 +66,9 @@ func chooseDonor(candidates []Donor, etcdHere string) (Donor, error) {
 	switch {
 	case etcdversion.Parse(etcdHere).NewerThanKnown():
 		return Donor{}, NoDonorError("etcd " + etcdHere + " will run here: this etcdinit does not know its database")
+	case best != nil && voters == 2 && best.Status.DBSize > leaderDB:
+		return Donor{}, NoDonorError(fmt.Sprintf("a copy of %d MB would slow down the only follower, which every write needs",
+			best.Status.DBSize/1e6))
 	case best != nil:
 		return *best, nil
 	case leader == nil:

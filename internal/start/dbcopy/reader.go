@@ -21,13 +21,13 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// predictEntries predicts how many entries come while the rest of a database is read and opened.
+// predictEntries predicts how many entries come while a database is transferred, checked and opened.
 func predictEntries(rate float64, size, read int64, took time.Duration) float64 {
 	if read <= 0 || took <= 0 {
 		return 0
 	}
 	whole := time.Duration(float64(took) * float64(max(size, read)) / float64(read))
-	return rate * (whole + time.Duration(float64(bootTimeGB)*float64(size)/1e9)).Seconds()
+	return rate * (whole + time.Duration(float64(openTimeGB)*float64(size)/1e9)).Seconds()
 }
 
 // reader reads the database of one member.
@@ -210,8 +210,10 @@ func (r *reader) showProgress(text string, due bool) {
 }
 
 const (
-	// bootTimeGB is the time that etcd takes to open a database, per gigabyte.
-	bootTimeGB = 3 * time.Second
+	// openTimeGB is the time per gigabyte from the end of the transfer until etcd has started. The
+	// manifests' 128Mi keeps the file out of the page cache, so the check and etcd each read it from the
+	// disk. On a volume with 3000 reads and 125 MB per second, the check takes 8 s and etcd 12 s.
+	openTimeGB = 20 * time.Second
 	// StallTime is how long a database may send nothing. A dead host is noticed earlier by the
 	// connection itself, a member with a hanging disk is not.
 	StallTime = stall.Limit
