@@ -151,30 +151,49 @@ func (c *cluster) retryEtcdctl(args ...string) string {
 	return result.Stdout
 }
 
+// gatewayClient is a client of a host's JSON gateway that keeps its connections.
+func gatewayClient(h *lab.Host) *http.Client {
+	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: h.Dial, MaxIdleConnsPerHost: 64}}
+}
+
+// request sends one request to a host's JSON gateway, and returns the answer.
+func (c *cluster) request(client *http.Client, h *lab.Host, path, body string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(c.b.Context(), http.MethodPost, h.Endpoint()+"/v3/"+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s on %s: %s: %s", path, h.Name, response.Status, answer)
+	}
+	return answer, err
+}
+
+// retryRequest repeats a request until it succeeds, and returns the answer.
+func (c *cluster) retryRequest(h *lab.Host, path, body string) (answer []byte) {
+	c.b.Helper()
+	client := gatewayClient(h)
+	defer client.CloseIdleConnections()
+	c.Eventually(path, 3*time.Minute, func() (err error) {
+		answer, err = c.request(client, h, path, body)
+		return err
+	})
+	return answer
+}
+
 // writer returns a function that writes a value of the given size through a host. The function
 // retries a failed write for a minute, and may be called concurrently.
 func (c *cluster) writer(through *lab.Host, size int) func() error {
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: through.Dial, MaxIdleConnsPerHost: 64}}
+	client := gatewayClient(through)
 	body := fmt.Sprintf(`{"key":"dw==","value":%q}`, base64.StdEncoding.EncodeToString(make([]byte, size)))
-	put := func() error {
-		request, err := http.NewRequestWithContext(c.b.Context(), http.MethodPost, through.Endpoint()+"/v3/kv/put", strings.NewReader(body))
-		if err != nil {
-			return err
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		if response.StatusCode != http.StatusOK {
-			return fmt.Errorf("write through %s: %s", through.Name, response.Status)
-		}
-		_, err = io.Copy(io.Discard, response.Body) // so that the connection is reused
-		return err
-	}
 	return func() error {
 		for began := time.Now(); ; {
-			err := put()
+			_, err := c.request(client, through, "kv/put", body)
 			if err == nil || time.Since(began) > time.Minute || sleep.For(c.b.Context(), 5*time.Millisecond) != nil {
 				return err
 			}

@@ -7,8 +7,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -43,74 +43,110 @@ func BenchmarkReplace(b *testing.B) {
 	}})
 }
 
-// BenchmarkJoin adds a fourth voter to a cluster with a large database while a client writes
-// through a follower. etcdinit copies a follower's database. With --feed=off and with stock flags,
-// the leader sends its own.
+// BenchmarkJoin replaces the lost disk of a member with a large database while clients write, and
+// measures the time until the new member votes and serves. Stock etcd promotes a learner that is still
+// opening its database, so the promotion alone would flatter it.
+//
+// The remaining voters keep their data in memory. On a shared disk, the new member's syncs would stall
+// their logs, and the clients' latency would show that instead of the join.
 func BenchmarkJoin(b *testing.B) {
 	bin := build(b)
 	rate := setting(b, "ETCDINIT_BENCH_WRITES", 100)
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", defaultMegabytes)
-	for _, speed := range []string{
-		unlimited, // The cores that all hosts share are the bottleneck.
-		"200mbit", // The link is the bottleneck, as between real hosts.
-	} {
-		b.Run(fmt.Sprintf("link=%s/MB=%d/writes=%d", speed, megabytes, rate), func(b *testing.B) {
-			c := newCluster(b, 4, defaults())
-			if speed != unlimited {
-				c.limitLinks(speed)
-			}
-			snapshot := writeSnapshot(b, bin.current, c.hosts[0], megabytes)
-			c.boot(bin.current, "--restore-snapshot", snapshot, "--restore-bump-revision", "0", "--etcd-version", c.version+".0")
-			c.publish(4)
-			c.compareJoins(bin, rate)
-		})
+	for _, voters := range []int{2, 3} {
+		for _, speed := range []string{
+			unlimited, // The cores that all hosts share are the bottleneck.
+			"400mbit", // The transfer saturates the sender's link.
+		} {
+			b.Run(fmt.Sprintf("voters=%d/link=%s/MB=%d/writes=%d", voters, speed, megabytes, rate), func(b *testing.B) {
+				c := newCluster(b, voters+1, defaults())
+				c.publish(voters + 1)
+				snapshot := writeSnapshot(b, bin.current, c.hosts[0], megabytes)
+				for _, h := range c.hosts[:voters] {
+					h.Ramfs("data")
+				}
+				if speed != unlimited {
+					c.limitLinks(speed)
+				}
+				c.boot(bin.current, "--restore-snapshot", snapshot, "--restore-bump-revision", "0", "--etcd-version", c.version+".0")
+				c.compareJoins(bin, rate)
+			})
+		}
 	}
 }
 
 // unlimited names a link that is not throttled, or a run without a memory limit.
 const unlimited = "unlimited"
 
-// limitLinks limits the rate at which each host sends.
+// limitLinks limits the rate at which each host sends. Reno fills the link's queue, as Linux's usual
+// CUBIC does, and every network namespace may choose it.
 func (c *cluster) limitLinks(speed string) {
 	c.b.Helper()
 	for _, h := range c.hosts {
 		h.MustRun(c.Tool("tc"), "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", speed, "burst", "256kb", "latency", "50ms")
+		h.MustRun("sh", "-c", "echo reno >/proc/sys/net/ipv4/tcp_congestion_control")
 	}
 }
 
-// compareJoins adds the fourth host in each way, at the given number of writes per second.
+// compareJoins replaces the last host's disk in each way, at the given number of writes per second.
 func (c *cluster) compareJoins(bin binaries, rate int) {
 	c.b.Helper()
-	joiner := c.hosts[3]
-	measure := func(join func()) sample {
-		c.awaitReconfigurable()
-		began := time.Now()
-		result := c.underLoad(rate, join)
-		c.Healthy(c.members...)
-		result["healthy-ns"] = float64(time.Since(began)) // etcd promotes a learner that is still opening its database
-		c.hosts[0].RemoveMember(c.memberID(joiner))
-		c.wipe(joiner)
-		return result
+	voters, lost := c.hosts[:len(c.hosts)-1], c.hosts[len(c.hosts)-1]
+	measure := func(replace func(oldID string, leader *lab.Host) sample) sample {
+		oldID := c.memberID(lost)
+		c.wipe(lost)
+		lost.MustRun("sync")
+		c.awaitReconfigurable() // this also covers an election, if the leader was lost
+		leader := c.leader(voters)
+		return c.underLoad(rate, voters, c.etcd[leader], func() sample {
+			began := time.Now()
+			result := replace(oldID, voters[leader])
+			result["votes-ns"] = float64(time.Since(began))
+			c.retryRequest(lost, "kv/range", `{"key":"dw=="}`) // A learner refuses this linearizable read.
+			result[timeUnit] = float64(time.Since(began))
+			return result
+		})
 	}
-	measureSteps := func(etcdinit string, flags ...string) sample {
-		var steps sample
-		result := measure(func() { steps = c.join(etcdinit, joiner, append(flags, "--if-running", "join")...) })
-		maps.Copy(result, steps)
-		return result
+	withEtcdinit := func(etcdinit string, flags ...string) sample {
+		return measure(func(string, *lab.Host) sample {
+			return c.join(etcdinit, lost, append(flags, "--if-running", "replace", "--replace-after", "0s")...)
+		})
 	}
-	bin.compare(c.b,
-		func(etcdinit string) sample { return measureSteps(etcdinit) },
-		variant{"feed-off", func() sample { return measureSteps(bin.current, "--feed=off") }},
-		variant{"stock", func() sample { return measure(func() { c.joinStock(joiner) }) }},
-	)
+	others := []variant{{"stock", func() sample {
+		return measure(func(oldID string, leader *lab.Host) sample {
+			c.replaceStock(lost, oldID, leader)
+			return sample{}
+		})
+	}}}
+	if len(voters) > 2 { // With two voters, the leader sends a large database anyway.
+		others = append(others, variant{"feed-off", func() sample { return withEtcdinit(bin.current, "--feed=off") }})
+	}
+	bin.compare(c.b, func(etcdinit string) sample { return withEtcdinit(etcdinit) }, others...)
 }
 
-// underLoad measures job while a client writes through a follower at a fixed rate per second. The
-// latency of a write includes its retries, so a write that fails at once does not count as fast.
-func (c *cluster) underLoad(rate int, job func()) sample {
+// replaceStock replaces a member with requests to the leader. Repeating etcdctl until the promotion
+// succeeds would take CPU time from the transfer.
+func (c *cluster) replaceStock(lost *lab.Host, oldID string, leader *lab.Host) {
 	c.b.Helper()
-	leader := c.leader()
-	write := c.writer(c.hosts[(leader+1)%3], 1)
+	id, err := strconv.ParseUint(oldID, 16, 64)
+	must(c.b, err)
+	c.retryRequest(leader, "cluster/member/remove", fmt.Sprintf(`{"ID":"%d"}`, id))
+	var added struct{ Member struct{ ID string } }
+	answer := c.retryRequest(leader, "cluster/member/add", fmt.Sprintf(`{"peerURLs":[%q],"isLearner":true}`, c.URL(lost, 2380)))
+	must(c.b, json.Unmarshal(answer, &added))
+	c.startStock(lost, "existing")
+	c.retryRequest(leader, "cluster/member/promote", fmt.Sprintf(`{"ID":%q}`, added.Member.ID))
+}
+
+// underLoad adds the clients' latency and the leader's output to the values of job. The clients write
+// through each voter in turn, at a fixed rate per second. The latency of a write includes its retries, so
+// a write that fails at once does not count as fast.
+func (c *cluster) underLoad(rate int, voters []*lab.Host, leader *lab.Proc, job func() sample) sample {
+	c.b.Helper()
+	var writers []func() error
+	for _, h := range voters {
+		writers = append(writers, c.writer(h, 1))
+	}
 	ctx, stop := context.WithCancel(c.b.Context())
 	defer stop()
 	var (
@@ -122,33 +158,34 @@ func (c *cluster) underLoad(rate int, job func()) sample {
 	wg.Go(func() {
 		tick := time.NewTicker(time.Second / time.Duration(rate))
 		defer tick.Stop()
-		for ; ctx.Err() == nil; <-tick.C {
+		for n := 0; ctx.Err() == nil; n++ {
 			wg.Go(func() {
 				began := time.Now()
-				err := write()
+				err := writers[n%len(writers)]()
 				mu.Lock()
 				defer mu.Unlock()
 				latencies, failure = append(latencies, float64(time.Since(began))), cmp.Or(failure, err)
 			})
+			<-tick.C
 		}
 	})
-	written := func() float64 { return procValue(c.etcd[leader], "io", "wchar:") } // to files and sockets
-	before, began := written(), time.Now()
-	job()
-	result := took(time.Since(began))
+	written := func() float64 { return procValue(leader, "io", "wchar:") } // to files and sockets
+	before := written()
+	result := job()
 	stop()
 	wg.Wait()
 	must(c.b, failure)
+	result["p50-latency-ns"] = quantile(latencies, 0.5)
 	result["p99-latency-ns"] = quantile(latencies, 0.99)
 	result["max-latency-ns"] = slices.Max(latencies)
 	result["leader-written-B"] = written() - before
 	return result
 }
 
-// leader returns the index of the host, among the first three, whose etcd is the leader.
-func (c *cluster) leader() int {
+// leader returns the index of the voter whose etcd is the leader.
+func (c *cluster) leader(voters []*lab.Host) int {
 	c.b.Helper()
-	i := slices.IndexFunc(c.hosts[:3], func(h *lab.Host) bool {
+	i := slices.IndexFunc(voters, func(h *lab.Host) bool {
 		var endpoints []struct {
 			Status struct {
 				Header struct {
