@@ -131,10 +131,10 @@ func TestRebirth(t *testing.T) {
 }
 
 // rebear is a recovery of the old cluster on all hosts.
-func (c *cluster) rebear(version, old string, more ...string) {
+func (c *cluster) rebear(version, old string) {
 	c.t.Helper()
 	c.Each(c.hosts, func(h *lab.Host) {
-		wantEnd(c.t, h.Run(etcdinit, c.rebirthArgs(version, append(more, "--old-cluster", old)...)...), 0, "of the new cluster")
+		wantEnd(c.t, h.Run(etcdinit, c.rebirthArgs(version, "--old-cluster", old)...), 0, "of the new cluster")
 	})
 }
 
