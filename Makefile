@@ -11,6 +11,8 @@ BENCH ?= .
 BENCHTIME ?= 10x
 BENCHCOUNT ?= 1
 PICTURES ?= docs
+COVER_UNIT ?= ./...
+COVER_E2E ?= .
 export VERSION REVISION
 
 .DEFAULT_GOAL := help
@@ -25,6 +27,23 @@ build: ## bin/etcdinit for this machine, static and stripped
 .PHONY: test
 test: ## the unit tests
 	$(GO) test ./...
+
+.PHONY: quick
+quick: ## the unit tests that need no etcd, no compiler and no long wait
+	$(GO) test -short ./...
+
+# The profiles of the unit tests and of the program under e2e are joined. The folder for the program's
+# counters is open to all, because tests run the program as other users.
+.PHONY: cover
+cover: ## coverage of the unit tests (COVER_UNIT) and of e2e (COVER_E2E) in bin/cover.out (root, Linux)
+	@set -euo pipefail; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
+	chmod 0711 "$$dir"; mkdir -p bin; mkdir -m 1777 "$$dir/counters"; \
+	$(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
+	ETCDINIT_E2E_COVER=$$dir/counters ETCDINIT_E2E=required $(GO) test -tags e2e -count=1 -timeout 0 -parallel 4 -run '$(value COVER_E2E)' ./e2e; \
+	$(GO) tool covdata textfmt -i "$$dir/counters" -o "$$dir/e2e"; \
+	{ cat "$$dir/unit"; tail -n +2 "$$dir/e2e"; } | grep -vE '/(e2e|tools|testkit|[a-z]*test|etcdinit-demo)/' >bin/cover.out; \
+	echo "Never reached, or only in runs that end with exec or a kill:"; \
+	$(GO) tool cover -func bin/cover.out | awk '$$NF == "0.0%" || $$1 == "total:"'
 
 # The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
 GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit"
 	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // member is an embedded etcd of a test. Its server is nil while it is stopped.
@@ -206,6 +207,7 @@ func TestLostDiskLosesNoWrite(t *testing.T) {
 // startAlone starts an etcd without waiting for its quorum.
 func startAlone(t *testing.T, result *etcdinit.Result) *embed.Etcd {
 	t.Helper()
+	lengthy.Skip(t)
 	cfg, err := embed.ConfigFromFile(result.ConfigOut)
 	if err != nil {
 		t.Fatal(err)
@@ -220,9 +222,7 @@ func startAlone(t *testing.T, result *etcdinit.Result) *embed.Etcd {
 
 // The example that runs the command bootstraps one member, and then joins and promotes another.
 func TestCommandExample(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs the compiler")
-	}
+	lengthy.Skip(t)
 	if strings.Contains(readFile(t, "example_command_test.go"), "github.com/etcdinit") {
 		t.Error("the example imports this module")
 	}

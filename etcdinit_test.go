@@ -20,6 +20,7 @@ import (
 
 	"github.com/etcdinit/etcdinit"
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 type providerFunc func(context.Context) ([]discovery.Peer, error)
@@ -281,9 +282,7 @@ func TestEnvironmentIsIgnored(t *testing.T) {
 
 // The example needs no internal package, and the library does not link the command line.
 func TestOutsideModuleBuilds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs the compiler")
-	}
+	lengthy.Skip(t)
 	const module = "github.com/etcdinit/etcdinit"
 	root, err := os.Getwd()
 	if err != nil {

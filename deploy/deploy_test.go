@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
@@ -17,6 +18,7 @@ import (
 // of its subcommands, and every variable of any command.
 func commandLine(t *testing.T) (flags map[string]map[string]bool, variables map[string]bool) {
 	t.Helper()
+	lengthy.Skip(t)
 	bin := filepath.Join(t.TempDir(), "etcdinit")
 	if out, err := exec.Command("go", "build", "-o", bin, "../cmd/etcdinit").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -127,6 +129,7 @@ func uses(text string) []use {
 
 // The alerts are what Prometheus reads, and each fires when it should and not otherwise.
 func TestAlertRules(t *testing.T) {
+	lengthy.Skip(t)
 	promtool := []string{tooltest.Installed(t, "promtool")}
 	for _, args := range [][]string{
 		{"check", "rules", "monitoring/etcdinit.rules.yaml"}, {"test", "rules", "monitoring/etcdinit.rules_test.yaml"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -37,6 +38,7 @@ func listen(tb testing.TB, cfg *embed.Config, peer, client string) {
 // the cluster exists. It has no initial-cluster.
 func start(t *testing.T, dir, wal, name, peer, client string) *embed.Etcd {
 	t.Helper()
+	lengthy.Skip(t)
 	var e *embed.Etcd
 	var err error
 	for range 100 { // another program's connection may have the port for a moment
@@ -118,6 +120,7 @@ func TestBoot(t *testing.T) {
 // TestBootTrio starts three servers whose seeds have a cluster ID that no etcd would compute,
 // and lets them elect a leader.
 func TestBootTrio(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	var members []seed.Member
 	for i := range 3 {

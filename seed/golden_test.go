@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -142,6 +143,7 @@ func waitForWAL(t *testing.T, path, state string) []byte {
 // vote after the bootstrap. (An embedded server without a quorum cannot be closed, so it has
 // one member.)
 func TestEmbeddedWAL(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	peer, client := freeport.URL(t), freeport.URL(t)
 	spec := seed.Spec{

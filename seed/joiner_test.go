@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -162,6 +163,7 @@ func TestJoinerRecordIsChecked(t *testing.T) {
 // TestBootJoiner: a running etcd adds a learner, which boots from a joiner's seed without
 // knowing any other member, and becomes a voter. Inspect recognises it in each state.
 func TestBootJoiner(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	peer, client := freeport.URL(t), freeport.URL(t)
 	first := t.TempDir()

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 	"github.com/etcdinit/etcdinit/seed/internal/raftlog"
 )
@@ -188,6 +189,7 @@ func TestNewer(t *testing.T) {
 // acknowledged before this member knew that it is committed. The removal of this very member
 // before that write does not count.
 func TestCopyKeepsTheEnd(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	peer, client := freeport.URL(t), freeport.URL(t)
 	dir := t.TempDir()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 func freePort(t *testing.T) string {
@@ -20,6 +21,7 @@ func freePort(t *testing.T) string {
 
 // TestDemo boots real clusters, from records to a written key.
 func TestDemo(t *testing.T) {
+	lengthy.Skip(t)
 	freeport.NeedLoopbackRange(t)
 	for _, members := range []int{1, 3} {
 		t.Run(strconv.Itoa(members), func(t *testing.T) {
@@ -62,7 +64,7 @@ func TestDemo(t *testing.T) {
 // the keys, on the same members.
 func TestStories(t *testing.T) {
 	freeport.NeedLoopbackRange(t)
-	if testing.Short() || os.Getenv("ETCDINIT_SLOW") == "" {
+	if os.Getenv("ETCDINIT_SLOW") == "" {
 		t.Skip("etcd changes no members in a cluster's first five seconds; ETCDINIT_SLOW=1 runs this, as the stage slow does")
 	}
 	var out strings.Builder

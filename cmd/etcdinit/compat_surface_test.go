@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 var compatRecord = flag.Bool("compat.record", false, "write the list of outputs; use it only with -compat.binary and a release")
@@ -28,7 +30,7 @@ func releasedList(t *testing.T, name string) string {
 
 // Each released command accepts its released flags, and its help lists the released variables.
 func TestReleasedFlags(t *testing.T) {
-	skipIfShort(t)
+	lengthy.Skip(t)
 	f := compatFixture{root: t.TempDir()}
 	if f.run(t, nil, "init --no-such-flag --help").status != 20 {
 		t.Fatal("--help hides unknown flags, so this test proves nothing")
@@ -51,7 +53,7 @@ func TestReleasedFlags(t *testing.T) {
 
 // Commands keep their exit statuses, JSON fields with their types, enumerated values and metrics.
 func TestReleasedOutputs(t *testing.T) {
-	skipIfShort(t)
+	lengthy.Skip(t)
 	reserveAddresses(t)
 	var got []string
 	observe := func(name string, run compatRun) {

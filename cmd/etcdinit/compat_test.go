@@ -28,6 +28,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // These tests use only the command line, and never the text of a message. The fixtures need
@@ -48,7 +49,7 @@ type storedState struct {
 
 // TestStoredDataOpens takes each state from inspect to a running cluster.
 func TestStoredDataOpens(t *testing.T) {
-	skipIfShort(t)
+	lengthy.Skip(t)
 	reserveAddresses(t)
 	for _, state := range []storedState{
 		{archive: "88a05fe/staging", members: "a"},
@@ -384,7 +385,7 @@ func flattenJSON(path string, value any) (leaves []jsonLeaf) {
 
 // TestEncryptedSnapshotOpens finds, decrypts and restores a snapshot that snapshot save once wrote.
 func TestEncryptedSnapshotOpens(t *testing.T) {
-	skipIfShort(t)
+	lengthy.Skip(t)
 	reserveAddresses(t)
 	f := compatFixture{root: t.TempDir(), members: "a"}
 	if err := os.CopyFS(filepath.Join(f.root, "backups"), os.DirFS("testdata/compat/encrypted")); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery/execplugin"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -62,6 +63,7 @@ func (c container) onNode(t *testing.T, node, file string) string {
 // TestPluginsReadmePod builds the plugin as plugins/README.md says, and runs the init containers of its
 // pod on three nodes. A node is a loopback address, and a directory for the volumes.
 func TestPluginsReadmePod(t *testing.T) {
+	lengthy.Skip(t)
 	freeport.NeedLoopbackRange(t)
 	page := pagetest.Read(t, "../../plugins/README.md")
 	var p pod

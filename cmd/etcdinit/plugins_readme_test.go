@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // TestPluginsReadme does what plugins/README.md says, word for word, in an empty directory, as
 // a new user would.
 func TestPluginsReadme(t *testing.T) {
+	lengthy.Skip(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the document's plugin is a shell script")
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs every script of testdata/script on the real main.
 func TestScripts(t *testing.T) {
+	lengthy.Skip(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireUniqueNames:  true,

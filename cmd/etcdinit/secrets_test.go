@@ -13,12 +13,13 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/app"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // TestNoSecretInOutput plants a secret in every input that can hold one, runs every command, and
 // searches the output and the written files for it. The short secret is found only by its context.
 func TestNoSecretInOutput(t *testing.T) {
-	skipIfShort(t)
+	lengthy.Skip(t)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	defer server.Close()
 	host := server.Listener.Addr().String()
@@ -107,13 +108,5 @@ func checkNoSecret(t *testing.T, command string, env []string) {
 	all := stdout.String() + stderr.String() + files.String()
 	if strings.Contains(strings.ToLower(all), "zq") {
 		t.Errorf("%s %s: the output contains the secret:\n%s", env, command, all)
-	}
-}
-
-// skipIfShort keeps tests that run hundreds of commands out of the slow run with the race detector.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipped with -short")
 	}
 }

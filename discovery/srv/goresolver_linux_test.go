@@ -22,6 +22,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/dnstest"
 	"github.com/etcdinit/etcdinit/discovery/srv"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 const (
@@ -34,6 +35,7 @@ const (
 // resolver reads only /etc/resolv.conf, so each generated host is a process in namespaces of its own.
 // ETCDINIT_SHORT_NAME_CASES is the number of cases.
 func TestFindsWhatGoFinds(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	if seed, err := strconv.ParseUint(os.Getenv(hostSeedVar), 10, 64); err == nil {
 		compareOnHost(t, seed)

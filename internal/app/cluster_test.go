@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 func freeURL(t *testing.T) []url.URL {
@@ -35,6 +36,7 @@ type testMember struct {
 // startCluster starts etcd members on loopback, and returns them with their discovery source.
 func startCluster(t *testing.T, size int, change func(*embed.Config)) (members []testMember, source string) {
 	t.Helper()
+	lengthy.Skip(t)
 	var peers []string
 	for i := range size {
 		cfg := embed.NewConfig()

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // parseOnly parses a command line, and reports whether the command would have run.
@@ -30,6 +31,7 @@ func parseOnly(t *testing.T, line string) (ran bool, err error) {
 
 // TestNoFlagSwallowsAnother leaves out the value of each flag of each command.
 func TestNoFlagSwallowsAnother(t *testing.T) {
+	lengthy.Skip(t)
 	for name, cmd := range everyCommand(new(app).commands()) {
 		for _, f := range cmd.flags {
 			word := "--" + f.Names()[0]

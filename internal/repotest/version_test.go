@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // buildFiles are the files that the Makefile's targets read, apart from the Go sources.
@@ -15,6 +17,7 @@ const buildFiles = "Makefile CHANGELOG.md deploy/helm/Chart.yaml deploy/packages
 // A clone without tags builds the version that the manual names, and keeps the commit as the revision.
 // Stand-ins for go, docker and nfpm record what they are asked to build.
 func TestCloneBuildsTreeVersion(t *testing.T) {
+	lengthy.Skip(t)
 	for _, program := range []string{"git", "make"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)

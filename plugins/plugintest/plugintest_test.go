@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
@@ -174,6 +175,7 @@ func write(t *testing.T, name, text string) string {
 
 // TestReference: the reference plugins of this module pass, each with a real source.
 func TestReference(t *testing.T) {
+	lengthy.Skip(t)
 	t.Run("hosts", func(t *testing.T) {
 		bin := filepath.Join(t.TempDir(), "hosts")
 		build := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../hosts")

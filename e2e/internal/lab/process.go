@@ -101,6 +101,9 @@ func (h *Host) command(program string, args ...string) *exec.Cmd {
 	cmd := h.ns.command(h.lab.ctx, program, args...)
 	cmd.Dir = h.lab.Home
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.lab.Home}
+	if dir := coverDir(); dir != "" {
+		cmd.Env = append(cmd.Env, "GOCOVERDIR="+dir)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if _, set := h.env["ETCDINIT_RESTORE_SNAPSHOT"]; !set { // this machine's own /etc/etcd/etcdinit.env may name a restore

@@ -112,6 +112,9 @@ func Build(ctx context.Context, dir, pkg string, flags ...string) (string, error
 	return out, nil
 }
 
+// coverDir is where the program writes its coverage counters, or "". make cover sets it.
+func coverDir() string { return os.Getenv("ETCDINIT_E2E_COVER") }
+
 // Main is for TestMain. It builds etcdinit, unless *etcdinit names a program, and runs the tests.
 func Main(m *testing.M, etcdinit *string) int {
 	if *etcdinit != "" || Check() != nil {
@@ -120,7 +123,11 @@ func Main(m *testing.M, etcdinit *string) int {
 	dir, err := os.MkdirTemp("", "etcdinit-e2e-")
 	if err == nil {
 		defer func() { _ = os.RemoveAll(dir) }()
-		*etcdinit, err = Build(context.Background(), dir, "./cmd/etcdinit")
+		var flags []string
+		if coverDir() != "" {
+			flags = append(flags, "-cover")
+		}
+		*etcdinit, err = Build(context.Background(), dir, "./cmd/etcdinit", flags...)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -22,6 +22,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapshot"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // simulated is one life of a cluster. One that starts empty may have the ID of an earlier one.
@@ -228,6 +229,7 @@ func (h *history) check(c *simulated, after time.Duration) {
 // TestHistories runs random histories through Save, the retention and the restore's chooser. After a
 // run that reports no problem, a restore yields that cluster's last snapshot, unless another has saved since.
 func TestHistories(t *testing.T) {
+	lengthy.Skip(t)
 	database, count := clustertest.Snapshot(t), map[string]int{}
 	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {

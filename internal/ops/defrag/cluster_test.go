@@ -17,6 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/testkit/freeport"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 const (
@@ -47,6 +48,7 @@ func must(t *testing.T, err error) {
 
 func startCluster(t *testing.T, size int) *realCluster {
 	t.Helper()
+	lengthy.Skip(t)
 	freeURL := func() []url.URL { return []url.URL{{Scheme: "http", Host: freeport.Addr(t)}} }
 	c := &realCluster{t: t, servers: make([]*embed.Etcd, size)}
 	var configs []*embed.Config

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -122,6 +123,7 @@ func wantReborn(t *testing.T, of *seed.Past, nodes ...*node) {
 // lost. The recovery cannot be completed, and the printed command withdraws it. The old data stay,
 // and the next run makes another recovery.
 func TestRebirthDiskLost(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	nodes, inner, newest, of := lostCluster3(t)
 	disks := rosterOf(t, inner)

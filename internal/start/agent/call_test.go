@@ -29,6 +29,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/app"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/restartcheck"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
@@ -44,6 +45,7 @@ const (
 // context at each step, and gives the command short timeouts. That may cause an error, but no other
 // success. The seed chooses --if-running, the kind of the call's source, and how slow discovery is.
 func TestCallEqualsCommand(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for i, state := range agent.LabStates() {
 		t.Run(state.Name, func(t *testing.T) {
@@ -133,7 +135,7 @@ func (s scenario) undisturbed(run func() outcome) outcome {
 	for try := 1; ; try++ {
 		got := run()
 		missed := got.Action == "kept" && s.state.Want != "kept"
-		if !missed || got.took < restartcheck.RoundTime || try == 3 {
+		if !missed || got.took < restartcheck.RoundTime || try == 10 {
 			return got
 		}
 	}

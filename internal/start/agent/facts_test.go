@@ -2,7 +2,6 @@ package agent
 
 import (
 	"testing"
-	"time"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -13,10 +12,9 @@ func TestFacts(t *testing.T) {
 	t.Parallel()
 	_, nodes, r := pendingTrio(t, 2)
 	nodes[1].start(t).sees("m3")
-	_, err := nodes[0].start(t, limit(4*time.Second)).end()
-	e := exit.Refusal(err)
-	if e == nil || e.Facts == nil {
-		t.Fatalf("no facts: %v", err)
+	e := nodes[0].refusedAtTimeout(t, exit.Disagree, "peers-disagree", "m3: unreachable")
+	if e.Facts == nil {
+		t.Fatalf("no facts: %v", e)
 	}
 	f := e.Facts
 	if f.Rule != string(decision.RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" ||

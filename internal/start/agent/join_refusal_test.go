@@ -15,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -139,6 +140,7 @@ func TestNoRoomBeforeWait(t *testing.T) {
 // TestMembersThatDiscoveryLacks: if a member is missing in the records, it may be removed only if it does not answer,
 // and only from the same cluster.
 func TestMembersThatDiscoveryLacks(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	stranger := func(id types.ID, name string) etcdclient.Member {
 		return etcdclient.Member{

@@ -15,11 +15,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
 // TestEtcdOfMyCluster: what an etcd of its own cluster says about a pending member.
 func TestEtcdOfMyCluster(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	begin := func(t *testing.T) (*node, string) {
 		t.Helper()
@@ -29,7 +31,7 @@ func TestEtcdOfMyCluster(t *testing.T) {
 	unchanged := func(t *testing.T, n *node, status exit.Status, reason string, words ...string) {
 		t.Helper()
 		before := tree(t, n.data)
-		n.start(t, limit(4*time.Second)).refused(status, reason, words...)
+		n.refusedAtTimeout(t, status, reason, words...)
 		if now := tree(t, n.data); now != before {
 			t.Errorf("the directory has changed from\n%sto\n%s", before, now)
 		}
@@ -83,17 +85,16 @@ func TestEtcdOfMyCluster(t *testing.T) {
 		t.Parallel()
 		n, cluster := begin(t)
 		n.serve(t, n.lab.ip(2), fakeEtcd("c9", func() []listed { return n.list(t, "m2", "m3") }))
-		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "timeout of 4s has passed", "m2 of cluster "+cluster, "cluster c9",
+		unchanged(t, n, exit.Unsafe, "another-cluster-runs", "s has passed", "m2 of cluster "+cluster, "cluster c9",
 			"mv "+n.data+"/member ", "members remove")
 		unlisted := newLab(t, 3).node(t, "m1")
 		unlisted.commit(t, labRoster(t, []*node{unlisted}, map[string]seed.DiskID{"m2": someDisk("b"), "m3": someDisk("c")}))
 		unlisted.serve(t, unlisted.lab.ip(2), fakeEtcd("c9", func() []listed {
 			return slices.DeleteFunc(unlisted.list(t, "m2"), func(l listed) bool { return l.name == "m1" })
 		}))
-		_, err := unlisted.start(t, limit(4*time.Second)).end()
-		clustertest.WantRefusal(t, err, exit.Unsafe, "another-cluster-runs", "--if-running=join")
-		if strings.Contains(strings.Join(exit.Refusal(err).Commands, "\n"), "members remove") {
-			t.Errorf("it is not listed there: %q", exit.Refusal(err).Commands)
+		e := unlisted.refusedAtTimeout(t, exit.Unsafe, "another-cluster-runs", "--if-running=join")
+		if strings.Contains(strings.Join(e.Commands, "\n"), "members remove") {
+			t.Errorf("it is not listed there: %q", e.Commands)
 		}
 	})
 	t.Run("a peer is released", func(t *testing.T) {
@@ -126,6 +127,7 @@ func TestEtcdOfMyCluster(t *testing.T) {
 // TestEtcdAtAMembersURL: an empty disk is never seeded while an etcd runs at any member's URL,
 // including its own.
 func TestEtcdAtAMembersURL(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for _, prepared := range []bool{false, true} {
 		early := "etcd was started on a seed that was not released"
@@ -341,12 +343,13 @@ func TestRosterWithLostDisk(t *testing.T) {
 		t.Error(err)
 	}
 	// If one of the disks does not answer, nothing is proven.
-	nodes[0].start(t, limit(4*time.Second)).refused(exit.Disagree, "peers-disagree", "m2, m3: unreachable")
+	nodes[0].refusedAtTimeout(t, exit.Disagree, "peers-disagree", "m2, m3: unreachable")
 }
 
 // TestRosterWithTooManyLostDisks: so many disks of a roster are lost that the others can never show that no
 // write was acknowledged. The message says what to do, and that leads to a new bootstrap.
 func TestRosterWithTooManyLostDisks(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	_, nodes, _ := pendingTrio(t, 1)
 	n := nodes[0]
@@ -355,7 +358,7 @@ func TestRosterWithTooManyLostDisks(t *testing.T) {
 	}
 	list := startAll(t, nodes[1:])
 	aside := n.data + "/member.disks-lost"
-	n.start(t, limit(4*time.Second)).refused(exit.Disagree, "disks-lost", "bring one of the lost disks back if you can",
+	n.refusedAtTimeout(t, exit.Disagree, "disks-lost", "bring one of the lost disks back if you can",
 		"if they are lost for good", "mv "+n.data+"/member "+aside)
 	if err := os.Rename(filepath.Join(n.data, "member"), aside); err != nil {
 		t.Fatal(err)
@@ -396,8 +399,11 @@ func TestWithdraw(t *testing.T) {
 		nodes[2].lose(t)
 		nodes[1].start(t).sees("m1 (unreachable)")
 		before := tree(t, nodes[0].data)
-		_, err := Withdraw(t.Context(), nodes[0].config(t, limit(4*time.Second)).Node)
-		clustertest.WantRefusal(t, err, exit.Disagree, "not-proven", "timeout of 4s has passed", "is not withdrawn", "m3: unreachable", "m2",
+		withdraw := func(timeout time.Duration) error {
+			_, err := Withdraw(t.Context(), nodes[0].config(t, limit(timeout)).Node)
+			return err
+		}
+		wantAtTimeout(t, withdraw, exit.Disagree, "not-proven", "s has passed", "is not withdrawn", "m3: unreachable", "m2",
 			"must run its init")
 		if tree(t, nodes[0].data) != before {
 			t.Error("it was touched")

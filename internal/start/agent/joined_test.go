@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -37,6 +38,7 @@ func moveMembersAside(t *testing.T, nodes []*node) {
 }
 
 func TestCompletedJoinDoesNotStopARestore(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for trace, size := range map[string]int{"etcdinit-removed-1": 3, "etcdinit-not-joined-a": 1} {
 		t.Run(trace, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // day is the TTL of a zone that nobody expects to change.
@@ -30,6 +32,7 @@ func wantPrompt(t *testing.T, w progress.Wait, limit time.Duration) {
 // TestLateAddress: the addresses that identify this node may come after the agent's start, and
 // are seen within seconds, whatever the records' TTL is.
 func TestLateAddress(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	t.Run("a local address", func(t *testing.T) {
 		t.Parallel()
@@ -108,32 +111,35 @@ func TestLateAddress(t *testing.T) {
 		l.ttl = day
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
-		asked := make(chan time.Time, 100)
-		provider := counted{labSource{l, "m1"}, asked}
-		a := newAgent(n.config(t, limit(4*time.Second)))
-		ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
-		defer cancel()
-		deadline, _ := ctx.Deadline()
-		if _, err := a.finder().AwaitSelf(ctx, provider); err == nil {
-			t.Fatal("found")
-		}
-		close(asked)
-		times := slices.Collect(func(yield func(time.Time) bool) {
-			for at := range asked {
-				if !yield(at) {
-					return
+		synctest.Test(t, func(t *testing.T) {
+			asked := make(chan time.Time, 100)
+			provider := counted{labSource{l, "m1"}, asked}
+			a := newAgent(n.config(t, limit(4*time.Second)))
+			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
+			defer cancel()
+			deadline, _ := ctx.Deadline()
+			if _, err := a.finder().AwaitSelf(ctx, provider); err == nil {
+				t.Fatal("found")
+			}
+			close(asked)
+			times := slices.Collect(func(yield func(time.Time) bool) {
+				for at := range asked {
+					if !yield(at) {
+						return
+					}
 				}
+			})
+			if left := deadline.Sub(times[len(times)-1]); left > time.Second {
+				t.Errorf("last asked %v before the deadline: %v", left, times)
 			}
 		})
-		if left := deadline.Sub(times[len(times)-1]); left > time.Second {
-			t.Errorf("last asked %v before the deadline: %v", left, times)
-		}
 	})
 }
 
 // TestSwapped: a host with another member's host name waits. It uses the records as they are
 // if it was told which member it is, or if it has data.
 func TestSwapped(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	called := func(name string) func(*Config) {
 		return func(c *Config) {
@@ -214,6 +220,7 @@ func TestSwapped(t *testing.T) {
 
 // TestDiscoverWaits: discover waits only if it was told how long.
 func TestDiscoverWaits(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	l := newLab(t, 1)
 	l.ttl = day
@@ -250,6 +257,7 @@ func (c counted) Discover(ctx context.Context) ([]discovery.Peer, error) {
 
 // TestStaleRecordsOfData: restart and verify also ask again soon, and end at the deadline.
 func TestStaleRecordsOfData(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	swapped := func(t *testing.T) *node {
 		t.Helper()

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 var errAdded = errors.New("the test ends with the addition")
@@ -99,6 +100,7 @@ func TestNoJoinBehindTheSnapshot(t *testing.T) {
 
 // TestSeenRevisionOutlastsItsLocation has a node that reads its snapshot before the other one starts empty.
 func TestSeenRevisionOutlastsItsLocation(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	b := newBare(t, 1, 2)
 	dir := folderWith(t, 9)
@@ -128,6 +130,7 @@ func TestTimeoutBetweenTwoPolls(t *testing.T) {
 }
 
 func TestJoinWithoutARevision(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for name, place := range map[string]func(*testing.T) string{
 		"empty":      (*testing.T).TempDir,
@@ -169,6 +172,7 @@ func TestListedNodeIgnoresTheRevision(t *testing.T) {
 
 // TestJoinBesideAnEmptyEntryOutlastsADownload has a location that lists a snapshot and never sends it.
 func TestJoinBesideAnEmptyEntryOutlastsADownload(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !r.URL.Query().Has("list-type") {

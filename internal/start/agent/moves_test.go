@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // byAddr means that this host is recognised by its address only: its host name is no member's.
@@ -55,6 +56,7 @@ func TestAddressesSwapped(t *testing.T) {
 // TestListenSelfMoves: with --listen-self, the host gets another address while it waits, before and
 // after its disk is committed.
 func TestListenSelfMoves(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for _, pending := range []bool{false, true} {
 		l := newLab(t, 3)
@@ -92,6 +94,7 @@ func (s twoURLs) Discover(ctx context.Context) ([]discovery.Peer, error) {
 
 // TestSecondPeerURL: each member has two peer URLs, and the network of the first drops all packets.
 func TestSecondPeerURL(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	l := newLab(t, 3)
 	nodes := l.nodes(t)
@@ -117,6 +120,7 @@ func TestSecondPeerURL(t *testing.T) {
 // TestRecordsWrongForAMoment: an answer of discovery that contradicts the configuration does not
 // end a run that waits.
 func TestRecordsWrongForAMoment(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	l := newLab(t, 3)
 	nodes := l.nodes(t)

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -247,6 +248,7 @@ func (n *node) recordRemoval(t *testing.T) {
 }
 
 func TestRestartOfARemovedMember(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	removed := func(t *testing.T) *node {
 		t.Helper()

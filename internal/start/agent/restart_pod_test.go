@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -114,6 +115,7 @@ var recordTimings = map[string]func(*node){
 // TestShortNameEqualsFullNameOverTime checks that a pod's volume decides whether it starts, and neither
 // the age of its DNS answer nor the spelling of a name. It runs alone, because it has many labs.
 func TestShortNameEqualsFullNameOverTime(t *testing.T) {
+	lengthy.Skip(t)
 	type volume struct {
 		name, owner string
 		hosts       []string
@@ -216,6 +218,7 @@ func TestPodNameExceptions(t *testing.T) {
 // TestPodWaitsForMemberUpdate: a peer ends the wait without any answer of discovery. A URL without the
 // namespace does not, because it fits the original too.
 func TestPodWaitsForMemberUpdate(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	p := podWithVolume(t, "m1", "m1.etcd.old.svc", "IP", "IP")
 	recordTimings["NXDOMAIN"](p.node)

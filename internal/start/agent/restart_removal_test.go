@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/verdict"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 func TestGraceCountsFromFirstProof(t *testing.T) {
@@ -26,6 +27,7 @@ func TestGraceCountsFromFirstProof(t *testing.T) {
 
 // TestProvenRemovalIsRemembered: the peers prove the removal, and give other answers for a while.
 func TestProvenRemovalIsRemembered(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for name, later := range map[string]func(*testing.T, *node) (m2, m3 http.Handler){
 		"no answer": func(*testing.T, *node) (m2, m3 http.Handler) { return http.NotFoundHandler(), http.NotFoundHandler() },

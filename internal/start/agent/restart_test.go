@@ -21,6 +21,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -327,6 +328,7 @@ func (n *node) seedFormat1(t *testing.T) {
 // TestFormat1Seed: a pending seed of format 1 is released only by an etcd of its own
 // cluster.
 func TestFormat1Seed(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	begin := func(t *testing.T) (n *node, cluster string) {
 		t.Helper()

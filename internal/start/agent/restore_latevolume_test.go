@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // uptime is the clock of a machine that has just booted. A test can let time pass on it.
@@ -39,6 +40,7 @@ func wantUnprepared(t *testing.T, nodes ...*node) {
 
 // TestVolumesComeLate: each volume is mounted over a directory into which the snapshot was read.
 func TestVolumesComeLate(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	for _, size := range []int{3, 1} {
 		nodes := newLab(t, size).nodes(t)
@@ -66,6 +68,7 @@ func TestVolumesComeLate(t *testing.T) {
 
 // TestBootWaitOutlastsTheTimeout: only the first machine has just booted, and no node gives up.
 func TestBootWaitOutlastsTheTimeout(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	const timeout = 6 * time.Second
 	for name, size := range map[string]int{"three": 3, "one": 1} {

@@ -26,6 +26,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -54,6 +55,7 @@ func TestRestoreBesideRunning(t *testing.T) {
 // TestRestoredBirth: all members start with the content of one snapshot. If one of them has
 // another snapshot, none starts.
 func TestRestoredBirth(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	one, other := snapshotOf(t, released(t)), snapshotOf(t, released(t))
 	for _, size := range []int{1, 3} {

@@ -29,6 +29,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -248,6 +249,7 @@ func (c podCase) difference(t *testing.T) string {
 // TestShortNameEqualsFullName starts generated pods with each form of their Service's name.
 // ETCDINIT_SHORT_NAME_CASES is the number of cases. It runs alone, because its many labs would starve other tests.
 func TestShortNameEqualsFullName(t *testing.T) {
+	lengthy.Skip(t)
 	cases, err := strconv.ParseUint(os.Getenv("ETCDINIT_SHORT_NAME_CASES"), 10, 64)
 	if err != nil {
 		cases = 21

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
 	"github.com/etcdinit/etcdinit/internal/start/simtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // livePlaces is where the names point when all is calm: the host of each member.
@@ -343,6 +344,7 @@ func liveStarts() []liveStart {
 // TestSimulationLive visits every interleaving within the budgets of each start, up to a
 // number of worlds.
 func TestSimulationLive(t *testing.T) {
+	lengthy.Skip(t)
 	e := simtest.Efforts(t)
 	for _, s := range liveStarts() {
 		t.Run(s.name, sleepless(func(t *testing.T) {

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -31,6 +32,7 @@ func interrupt() error { return exit.SignalError{Signal: os.Interrupt} }
 // TestDeadline: the error of a wait has what was missing and the state of the disk, and the
 // next run continues.
 func TestDeadline(t *testing.T) {
+	lengthy.Skip(t)
 	t.Parallel()
 	const patience = 3 * time.Second
 	for committed, left := range []string{"Nothing was written", "not released: the next run continues from there", "not released"} {

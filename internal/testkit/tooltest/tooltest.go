@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 // Missing ends a test that this machine cannot run. ETCDINIT_E2E=required has the same effect as CI=true.
@@ -33,6 +35,7 @@ func Installed(tb testing.TB, name string) string {
 // the path from the test's package to the repository.
 func Pinned(tb testing.TB, root, program string) string {
 	tb.Helper()
+	lengthy.Skip(tb)
 	dir := os.Getenv("ETCDINIT_TOOLS_DIR")
 	if dir == "" {
 		dir = filepath.Join(root, ".cache", "tools")
