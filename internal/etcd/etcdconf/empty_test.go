@@ -56,3 +56,25 @@ func TestDiscoveryServiceSection(t *testing.T) {
 		}
 	}
 }
+
+// TestResolvedKeepsNull checks that a key without a value does not become an empty text, on which etcd
+// exits if it expects a boolean or a list.
+func TestResolvedKeepsNull(t *testing.T) {
+	for _, section := range []string{"\n  auto-tls:\n  allowed-cn:", "{auto-tls: , allowed-cn: }", "{auto-tls, allowed-cn: ~}"} {
+		c, file, err := load(t, static+"peer-transport-security: "+section+"\n", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, err := c.Resolved(Handoff{Name: "a"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, err := parseFile(file, out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := string(d.raw["peer-transport-security"]), `{"allowed-cn":null,"auto-tls":null}`; got != want {
+			t.Errorf("%q: etcd reads %s, want %s", section, got, want)
+		}
+	}
+}

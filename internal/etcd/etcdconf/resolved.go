@@ -219,6 +219,7 @@ func join(comments ...string) string {
 
 func encode(n *yamlv3.Node) ([]byte, error) {
 	bareMerges(n)
+	spellFlowNulls(n)
 	var b bytes.Buffer
 	e := yamlv3.NewEncoder(&b)
 	e.SetIndent(2)
@@ -235,6 +236,17 @@ func bareMerges(n *yamlv3.Node) {
 	}
 	for _, inner := range n.Content {
 		bareMerges(inner)
+	}
+}
+
+// spellFlowNulls writes "null" for each key without a value in a mapping between braces. The encoder
+// would write an empty text there, on which etcd exits if it expects a boolean or a list.
+func spellFlowNulls(n *yamlv3.Node) {
+	for _, inner := range n.Content {
+		if n.Style&yamlv3.FlowStyle != 0 && inner.Tag == "!!null" && inner.Value == "" {
+			inner.Value = "null"
+		}
+		spellFlowNulls(inner)
 	}
 }
 
