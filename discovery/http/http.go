@@ -30,12 +30,13 @@ import (
 const (
 	maxSize      = 1 << 20
 	maxRedirects = 3
-	timeout      = 10 * time.Second       // for one try, including redirects
+	timeout      = 10 * time.Second       // for one try, including redirects, apart from lookups
 	confirmPause = 300 * time.Millisecond // between two answers that must be the same
 )
 
 // provider asks for one URL.
 type provider struct {
+	system  dial.Resolver
 	url     *url.URL // without our options
 	shown   string   // for messages: without the query
 	options options
@@ -88,9 +89,9 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 //  3. A Config or Unusable error: credentials that are refused, an answer that
 //     is not a peers document.
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	request, cancel := dial.WithTimeout(ctx, timeout)
 	defer cancel()
-	text, err := p.get(ctx, nil)
+	text, err := p.get(request, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -240,16 +241,17 @@ func (p *provider) client() (*http.Client, error) {
 
 // dial asks the servers of --dns-server, if there are any, like all sources.
 func (p *provider) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	var d net.Dialer
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || len(p.env.DNSServers) == 0 {
-		return d.DialContext(ctx, network, addr)
+		return p.system.Dial(ctx, network, addr)
 	}
 	pass, err := p.dns.Pass()
 	if err != nil {
 		return nil, err
 	}
+	resume := dial.Pause(ctx, dial.LookupTime)
 	found, err := pass.Hosts(ctx, []string{host})
+	resume()
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/logonce"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
 // provider asks for the records of one service in one domain.
@@ -38,7 +39,8 @@ type provider struct {
 // maxName is the length of the longest name in DNS.
 const maxName = 253
 
-// clientTime limits the question for client records, which are optional.
+// clientTime limits the question for client records, which are optional. If the addresses take longer,
+// the server may only be slow, so the time begins when they have arrived.
 const clientTime = time.Second
 
 // New is the discovery.Factory of
@@ -209,9 +211,18 @@ func (p *provider) addresses(a resolve.Answer, t targets, peers []discovery.Peer
 // are optional, so a failure to get them is only a warning.
 func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, addresses func() error, peers []discovery.Peer) error {
 	resolved := make(chan panics.Result[error], 1)
-	go func() { resolved <- panics.Try(addresses) }()
-	soon, cancel := context.WithTimeout(ctx, clientTime)
+	soon, cancel := context.WithCancel(ctx)
 	defer cancel()
+	go func() {
+		began := time.Now()
+		resolved <- panics.Try(addresses)
+		wait := clientTime
+		if took := time.Since(began); took < clientTime {
+			wait -= took
+		}
+		_ = sleep.For(soon, wait) // an error means that the answer has arrived
+		cancel()
+	}()
 	clients, clientErr := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)
 	if err := (<-resolved).Get(); err != nil {
 		return err

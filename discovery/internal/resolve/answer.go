@@ -172,14 +172,12 @@ rounds:
 			}
 			failures[server] = f
 			if sleep.Over(ctx) {
-				break rounds
+				break rounds // a question that was cut short says nothing about the servers
 			}
 		}
-	}
-	p.allFailed.Store(true)
-	if !sleep.Over(ctx) { // a question that was cut short says nothing about the servers
 		p.slow.Store(!slices.ContainsFunc(asked, func(s netip.AddrPort) bool { return !failures[s].timedOut }))
 	}
+	p.allFailed.Store(true)
 	err := unanswered(p.pod, name, qtype, asked, failures)
 	mayServe := func(s netip.AddrPort) bool { return failures[s] == nil || failures[s].rcode != dns.RcodeRefused }
 	if len(p.Client.servers) > 0 && !slices.ContainsFunc(p.servers, mayServe) {

@@ -45,13 +45,14 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
 const (
 	maxTimeout     = 2 * time.Second // for one exchange; resolv.conf may set less
-	maxSlowTimeout = 5 * time.Second // the same, after all servers timed out
+	maxSlowTimeout = dial.LookupTime // the same, after all servers timed out
 	maxAttempts    = 3               // rounds with servers that did not answer; resolv.conf may set less
 	maxAliases     = 8
 	maxParallel    = 16

@@ -244,9 +244,10 @@ func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.M
 		}
 		late := time.AfterFunc(min(cmp.Or(p.ednsWait, ednsTimeout), server.timeout/2), resend)
 		defer late.Stop()
-		if server.timeout > p.timeout { // it may be slow, or it has just started and never got the question
-			later := time.AfterFunc(p.timeout, resend)
-			defer later.Stop()
+		// A server that gets more time may be slow, or it has just started and never got the question.
+		for after := p.timeout; after > 0 && after < server.timeout; after += p.timeout {
+			later := time.AfterFunc(after, resend)
+			context.AfterFunc(ctx, func() { later.Stop() })
 		}
 	}
 	msg, err := receive(conn, questions, network == "udp")

@@ -205,17 +205,14 @@ func TestLittleTime(t *testing.T) {
 	}
 }
 
-// TestSlowServer: after a question without an answer, a server may take longer, and it gets the
-// question again, in case it has just started.
+// TestSlowServer: after one attempt without an answer, a server may take longer, so that a command
+// which asks only once succeeds. It also gets the question again, in case it has just started.
 func TestSlowServer(t *testing.T) {
 	t.Parallel()
 	slow := dnstest.Faults{Before: func(*dns.Msg, string) { time.Sleep(300 * time.Millisecond) }}
 	s := dnstest.New(t, zone, slow)
 	p := pass(t, 100*time.Millisecond, s.Addr())
 	p.longest = time.Second
-	if _, err := p.Ask(t.Context(), "a.example.com", dns.TypeA); err == nil {
-		t.Fatal("an answer within the usual time")
-	}
 	for _, name := range []string{"a.example.com", "b.example.com"} {
 		if a, err := p.Ask(t.Context(), name, dns.TypeA); err != nil || a.Outcome != Found {
 			t.Errorf("%s: got %v, %v", name, a, err)

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"os"
 	"errors"
 	"syscall"
 )
@@ -12,6 +13,8 @@ func newNamespace(string, map[string]string) (*namespace, error) {
 }
 
 func dieWithThread() *syscall.SysProcAttr { return nil }
+
+func openTap(string) (*os.File, error) { return nil, errors.ErrUnsupported }
 
 // Disk is a file system that can lose power. Only Linux has it.
 type Disk struct{ Dir string }

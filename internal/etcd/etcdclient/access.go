@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -32,8 +33,10 @@ type Access struct {
 	// Insecure accepts any server certificate. It is set only if the user asks for that, or if
 	// the configuration lets etcd generate its own (auto-tls).
 	Insecure bool
-	// Dial connects to host:port. If it is nil, the system's resolver and dialer are used.
+	// Dial connects to host:port. If it is nil, Resolver does that.
 	Dial DialFunc
+	// Resolver is shared by all copies of the access, so that a slow lookup is waited for only once.
+	Resolver *dial.Resolver
 	// MetricsListeners are where this node's etcd serves metrics besides its client URLs. The other
 	// members probably use the same ports.
 	MetricsListeners []etcdconf.Listener
@@ -51,7 +54,7 @@ type Access struct {
 func AccessOf(t etcdconf.TLS, listeners []etcdconf.Listener) Access {
 	a := Access{
 		CertFile: t.CertFile, KeyFile: t.KeyFile, CAFile: t.TrustedCAFile,
-		Insecure: t.AutoTLS && t.CertFile == "", localCertFile: t.CertFile,
+		Insecure: t.AutoTLS && t.CertFile == "", localCertFile: t.CertFile, Resolver: new(dial.Resolver),
 	}
 	if t.ClientCertFile != "" {
 		a.CertFile, a.KeyFile = t.ClientCertFile, t.ClientKeyFile
@@ -79,14 +82,34 @@ func overTLS(endpoint string) bool {
 	return strings.HasPrefix(endpoint, "https:") || strings.HasPrefix(endpoint, "unixs:")
 }
 
-// dial connects within DialTime.
+// dial connects within DialTime after the lookup.
 func (a Access) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
+	return a.dialFunc()(ctx, network, addr)
+}
+
+func (a Access) dialFunc() DialFunc {
 	if a.Dial != nil {
-		return a.Dial(ctx, network, addr)
+		return a.Dial
 	}
-	return (&net.Dialer{}).DialContext(ctx, network, addr)
+	return a.Resolver.Dial
+}
+
+// lookUpAhead starts the lookups for the members' client URLs, so that requests to one member after the
+// other wait for a slow name server only once. Only the DialFunc knows which hosts need a lookup.
+func (a Access) lookUpAhead(ctx context.Context, members []Member) {
+	ended, cancel := context.WithCancel(ctx)
+	cancel() // no connection is made, but the lookup goes on
+	for _, m := range members {
+		for _, url := range m.ClientURLs {
+			if u, isTCP := hosturl.Split(url); isTCP && !hosturl.IsIP(u.Host) {
+				if conn, err := a.dialFunc()(ended, "tcp", u.Addr()); err == nil {
+					_ = conn.Close() // nothing was sent
+				}
+			}
+		}
+	}
 }
 
 // dialTLS connects to host:port and completes the TLS handshake.
@@ -195,18 +218,26 @@ func (a Access) roundTrip(req *http.Request) (*http.Response, error) {
 	return resp, a.withOwnCertificate(err)
 }
 
+// peerRoundTrip is roundTrip for a peer port, where etcd may first check the client's certificate with
+// lookups. The dial and the handshake keep their own limits, so a dead host gets no more time.
+func (a Access) peerRoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Scheme == "https" {
+		resume := dial.Pause(req.Context(), dial.SourceCheckTime)
+		defer resume()
+	}
+	return a.roundTrip(req)
+}
+
 // grpcOptions returns the options for all gRPC connections of a client. If secure is set, they use
 // TLS, except those to an address (host:port) that is a key in plain.
 func (a Access) grpcOptions(secure bool, plain *sync.Map) []grpc.DialOption {
-	opts := []grpc.DialOption{grpc.WithNoProxy()}
-	if a.Dial != nil {
-		opts = append(opts, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			if path, isSocket := strings.CutPrefix(addr, "unix:"); isSocket { // etcd's client passes unix:PATH or unix:///PATH
-				return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
-			}
-			return a.Dial(ctx, "tcp", addr)
-		}))
+	dialer := func(ctx context.Context, addr string) (net.Conn, error) {
+		if path, isSocket := strings.CutPrefix(addr, "unix:"); isSocket { // etcd's client passes unix:PATH or unix:///PATH
+			return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
+		}
+		return a.dialFunc()(ctx, "tcp", addr)
 	}
+	opts := []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(dialer)}
 	if secure {
 		opts = append(opts, grpc.WithTransportCredentials(grpcTLS{credentials.NewTLS(nil), a, plain}))
 	}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
@@ -79,7 +80,7 @@ func (c *Client) CertificateExpiry(ctx context.Context, url string) (time.Time, 
 // to be on its disk. It is 0 if the member has confirmed none to this leader. etcd publishes that
 // only in /debug/vars.
 func (c *Client) Acknowledged(ctx context.Context, endpoint string, member types.ID) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	ctx, cancel := dial.WithTimeout(ctx, CallTime)
 	defer cancel()
 	what := "read the raft status of " + endpoint
 	page, err := c.access.get(ctx, what, strings.TrimSuffix(endpoint, "/")+"/debug/vars")

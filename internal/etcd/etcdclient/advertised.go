@@ -11,12 +11,13 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
 // Connects reports whether one of the endpoints accepts a connection with this access.
 func (a Access) Connects(ctx context.Context, endpoints []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	_, found := firstAnswer(ctx, endpoints, func(ctx context.Context, endpoint string) (struct{}, bool) {
 		return struct{}{}, a.probe(ctx, endpoint) == nil
@@ -27,8 +28,6 @@ func (a Access) Connects(ctx context.Context, endpoints []string) bool {
 // AdvertisedClientURLs asks the peer ports for the client URLs of the voters. The access must be that
 // for peer ports. It needs no quorum, and returns nil if no etcd answers.
 func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []string {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
-	defer cancel()
 	urls, _ := firstAnswer(ctx, peerURLs, func(ctx context.Context, peerURL string) ([]string, bool) {
 		list, err := a.PeerList(ctx, peerURL)
 		if err != nil {
@@ -53,14 +52,14 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 // PeerList returns the member list of the etcd at a peer URL. The access must be that for peer ports.
 // It needs no quorum and no user, and a learner answers too.
 func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	what := "list the members at " + peerURL
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, peerURL+"/members", http.NoBody)
 	if err != nil {
 		return List{}, &Error{Other, what, err}
 	}
-	resp, err := a.roundTrip(req)
+	resp, err := a.peerRoundTrip(req)
 	if err != nil {
 		return List{}, temporary(what, err)
 	}

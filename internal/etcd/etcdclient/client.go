@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -31,7 +32,7 @@ import (
 const (
 	// CallTime limits one request. Without a quorum, etcd itself reports a timeout after 7 s.
 	CallTime = 8 * time.Second
-	// DialTime limits a connection attempt and a status request.
+	// DialTime limits a connection attempt and a status request, apart from lookups and distance.
 	DialTime = 2 * time.Second
 	// pingTime and pongTime detect a member that hangs in the middle of a long stream, which
 	// has no deadline. etcd accepts a ping every five seconds.
@@ -205,7 +206,7 @@ func (c *Client) List(ctx context.Context) (List, error) {
 	if err != nil {
 		return List{}, explained(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
 	}
-	return listOf(resp.Header, resp.Members), nil
+	return c.listed(ctx, resp), nil
 }
 
 // LocalList is the member list of the one endpoint, with or without a quorum. It may be old.
@@ -218,7 +219,16 @@ func (c *Client) LocalList(ctx context.Context) (List, error) {
 	if err != nil {
 		return List{}, explainedQuickly(ctx, "list the members at "+strings.Join(c.endpoints, ","), err, c.endpoints, c.access)
 	}
-	return listOf(resp.Header, resp.Members), nil
+	return c.listed(ctx, resp), nil
+}
+
+// listed converts an answer, and prepares the first requests to its members.
+func (c *Client) listed(ctx context.Context, resp *clientv3.MemberListResponse) List {
+	list := listOf(resp.Header, resp.Members)
+	if len(c.reachedAt) == 0 {
+		c.access.lookUpAhead(ctx, list.Members)
+	}
+	return list
 }
 
 // Snapshot begins to read the database of the one endpoint, followed by its digest. It needs
@@ -312,7 +322,7 @@ func (c *Client) Remove(ctx context.Context, id types.ID) error {
 // Promote makes a learner a voter. It asks the leader itself: another member forwards the
 // call, and etcd 3.4 loses the user then, so that it fails if authentication is on.
 func (c *Client) Promote(ctx context.Context, id types.ID, leader Member) error {
-	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	ctx, cancel := dial.WithTimeout(ctx, CallTime)
 	defer cancel()
 	what := "promote member " + id.String()
 	endpoint, _, err := c.reach(ctx, leader)
@@ -346,7 +356,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (Status, error) {
 
 // reportedStatus returns the status as etcd reports it.
 func (c *Client) reportedStatus(ctx context.Context, endpoint string) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	m, err := c.only(ctx, endpoint)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 // Cluster is a running cluster as seen on its client ports. *Client implements it, and so do the
@@ -84,7 +86,7 @@ const firstChangeTime = time.Second
 // got no answer. While an earlier change is not applied yet, raft drops a new one, and etcd
 // reports that only after seven seconds. So the first attempts are short.
 func ChangeContext(ctx context.Context, unanswered int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 3), CallTime))
+	return dial.WithTimeout(ctx, min(firstChangeTime<<min(unanswered, 3), CallTime))
 }
 
 // MaxLag is how many entries a learner may be behind the leader when it is promoted.

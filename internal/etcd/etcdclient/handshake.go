@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
@@ -40,7 +41,7 @@ func explainedWithin(ctx context.Context, limit time.Duration, what string, err 
 	if ReasonOf(err) != Unreachable {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit) // the request has used up ctx
+	ctx, cancel := dial.WithTimeoutIncludingLookups(context.WithoutCancel(ctx), limit) // the request has used up ctx
 	defer cancel()
 	results := make([]error, len(endpoints))
 	var probes sync.WaitGroup
@@ -53,7 +54,7 @@ func explainedWithin(ctx context.Context, limit time.Duration, what string, err 
 		switch {
 		case result == nil:
 			return err
-		case errors.Is(result, syscall.ECONNREFUSED) && refused == nil:
+		case refused == nil && (errors.Is(result, syscall.ECONNREFUSED) || lookupFailed(result)):
 			refused = &Error{Unreachable, what, result}
 		case tlsFailed(result):
 			refused = &Error{Denied, what, result}

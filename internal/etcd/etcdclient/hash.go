@@ -69,7 +69,7 @@ func (p *Peers) hash(ctx context.Context, url string, revision int64) (h Hash, e
 		return h, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := p.access.roundTrip(req)
+	resp, err := p.access.peerRoundTrip(req)
 	if err != nil {
 		return h, err
 	}

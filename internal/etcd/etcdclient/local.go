@@ -6,6 +6,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 // WithoutLogin returns the access without its password, which etcd cannot check without a quorum.
@@ -18,7 +20,7 @@ func (a Access) WithoutLogin() Access {
 // HasLeader reads from the metrics whether the member at endpoint knows a leader. It needs no quorum
 // and no user.
 func (a Access) HasLeader(ctx context.Context, endpoint string) (has bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	found, err := a.metricsAt(ctx, endpoint)
 	if err != nil {
@@ -42,7 +44,7 @@ func (a Access) LocalMembers(ctx context.Context, endpoint string) (List, error)
 		return List{}, err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	list, err := c.LocalList(ctx)
 	if !NeedsUser(err) {

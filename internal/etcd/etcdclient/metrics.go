@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
@@ -18,7 +19,7 @@ const pageLimit = 16 << 20
 
 // metrics reads the metrics of the member at endpoint.
 func (c *Client) metrics(ctx context.Context, endpoint string) (samples, error) {
-	ctx, cancel := context.WithTimeout(ctx, CallTime)
+	ctx, cancel := dial.WithTimeout(ctx, CallTime)
 	defer cancel()
 	found, err := c.access.metricsAt(ctx, endpoint)
 	if err != nil && len(c.access.MetricsListeners) > 0 && !errors.Is(err, syscall.ECONNREFUSED) && ctx.Err() == nil {

@@ -3,6 +3,8 @@ package etcdclient
 import (
 	"context"
 	"io"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 // An HTTP/2 server begins with a SETTINGS frame. The type is the fourth byte of a frame's header.
@@ -19,7 +21,7 @@ func (a Access) OnlyPlainText(ctx context.Context, addr string) bool {
 		_ = conn.Close() // nothing was sent
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	conn, err := a.dial(ctx, "tcp", addr)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 // samples contains the metrics of one member, by name.
@@ -109,7 +111,7 @@ func (c *Client) appliedIndex(ctx context.Context, endpoint string, s Status) ui
 	if s.Applied+MaxLag >= s.Committed {
 		return s.Applied
 	}
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	found, err := c.samplesOf(ctx, endpoint, s.MemberID)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 // ServesV2 reports whether the member at endpoint serves the v2 API. It needs no quorum and no
@@ -27,7 +29,7 @@ func (c *Client) HasV2Keys(ctx context.Context, endpoint string) (bool, error) {
 const v2ListLimit = 4 << 10
 
 func (c *Client) askV2(ctx context.Context, method, endpoint string) (serves, hasKeys bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
+	ctx, cancel := dial.WithTimeout(ctx, DialTime)
 	defer cancel()
 	what := "ask " + endpoint + " for the v2 API"
 	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(endpoint, "/")+"/v2/keys", http.NoBody)

@@ -17,6 +17,9 @@ import (
 
 // AddressBook has the addresses at which peers are dialled, by host name.
 type AddressBook struct {
+	// System resolves the hosts that the book lacks.
+	System *dial.Resolver
+
 	mu    sync.Mutex
 	addrs map[string][]netip.Addr
 }
@@ -62,7 +65,7 @@ func (b *AddressBook) Dial(ctx context.Context, network, addr string) (net.Conn,
 	}
 	addrs := b.lookUp(host)
 	if len(addrs) == 0 {
-		return (&net.Dialer{}).DialContext(ctx, network, addr)
+		return b.System.Dial(ctx, network, addr)
 	}
 	return dialAddrs(ctx, network, addrs, port)
 }
@@ -74,7 +77,7 @@ const resolveTime = 100 * time.Millisecond
 // the system's resolver, which may differ from discovery because of /etc/hosts. Other hosts, and names
 // that the system cannot resolve yet, are dialled at their discovered addresses.
 func (o *Options) DialAsEtcd(discovered []discovery.Peer, stored []string) func(context.Context, string, string) (net.Conn, error) {
-	book := &AddressBook{}
+	book := &AddressBook{System: o.System}
 	resolve := o.resolver()
 	book.Update(discovered)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {

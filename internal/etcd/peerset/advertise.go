@@ -5,41 +5,49 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
-
-// aliasTime limits the lookups of advertised names that the answer of discovery does not explain.
-const aliasTime = time.Second
 
 // CheckAdvertise refuses advertised URLs of etcd's configuration that contradict this node's entry.
 // As in etcd, a peer URL may have another host than the entry if it leads to the same address and
 // port. The entry's URL is then used.
 //
 // An address, and the first labels of the entry's host, need no request. Any other name goes to the
-// system's resolver.
+// system's resolver. If that lookup expires, so that nothing is known, the error wraps the lookup's.
 func (f *Finder) CheckAdvertise(ctx context.Context, found Set) error {
 	if f.FromInitialCluster() { // there is nothing to compare etcd's configuration with
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, aliasTime)
-	defer cancel()
 	etcd := *f.Etcd
-	elsewhere := func(raw string) bool { return !f.leadsToSelf(ctx, raw, found) }
-	if !slices.ContainsFunc(etcd.AdvertisePeerURLs, elsewhere) {
+	allOwn, err := f.allLeadToSelf(ctx, etcd.AdvertisePeerURLs, found)
+	if err != nil {
+		return &discovery.Error{Kind: discovery.Retry, Msg: "cannot look up the host of initial-advertise-peer-urls", Err: err}
+	}
+	if allOwn {
 		etcd.AdvertisePeerURLs = nil
 	}
 	self := found.Peer()
 	return etcd.CheckAdvertise(len(found.Peers), self.PeerURLs, self.ClientURLs)
 }
 
-// leadsToSelf reports whether a URL is another spelling of one of this node's peer URLs.
-func (f *Finder) leadsToSelf(ctx context.Context, raw string, found Set) bool {
+func (f *Finder) allLeadToSelf(ctx context.Context, urls []string, found Set) (bool, error) {
+	for _, raw := range urls {
+		if own, err := f.leadsToSelf(ctx, raw, found); !own {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// leadsToSelf reports whether a URL is another spelling of one of this node's peer URLs. The error is
+// that of an expired lookup.
+func (f *Finder) leadsToSelf(ctx context.Context, raw string, found Set) (bool, error) {
 	u, err := hosturl.Parse(raw)
 	if err != nil {
-		return false
+		return false, nil //nolint:nilerr // such a URL is not this node's
 	}
 	var hosts []string // of the entry's URLs with this scheme and port
 	for _, listed := range found.Peer().PeerURLs {
@@ -48,19 +56,22 @@ func (f *Finder) leadsToSelf(ctx context.Context, raw string, found Set) bool {
 		}
 	}
 	if len(hosts) == 0 {
-		return false
+		return false, nil
 	}
 	if slices.Contains(hosts, u.Host) {
-		return true
+		return true, nil
 	}
 	if addr, err := netip.ParseAddr(u.Host); err == nil {
-		return found.onlySelfAt([]netip.Addr{addr})
+		return found.onlySelfAt([]netip.Addr{addr}), nil
 	}
 	if found.onlySelfShortenedTo(u.Host) {
-		return true
+		return true, nil
 	}
-	addrs, _ := f.resolver()(ctx, "ip", u.Host) // a name without an address leads nowhere
-	return found.onlySelfAt(addrs)
+	addrs, err := f.resolver()(ctx, "ip", u.Host)
+	if dial.LookupExpired(err) {
+		return false, err
+	}
+	return found.onlySelfAt(addrs), nil // a name without an address leads nowhere
 }
 
 // onlySelfShortenedTo reports whether a name is the first labels of this node's host, and of no other host.

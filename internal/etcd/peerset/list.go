@@ -3,7 +3,6 @@ package peerset
 import (
 	"cmp"
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
@@ -55,12 +55,16 @@ func (f *Finder) listedPeers(ctx context.Context) []discovery.Peer {
 		peers = append(peers, p)
 	}
 	if f.configured(peers) < 0 {
+		var lookups panics.Group
 		for i, p := range peers {
-			addrs, _ := f.resolver()(ctx, "ip", p.Host) // a host that has no address is not this one
-			for _, addr := range addrs {
-				peers[i].Addrs = append(peers[i].Addrs, addr.Unmap())
-			}
+			lookups.Go(func() {
+				addrs, _ := f.resolver()(ctx, "ip", p.Host) // a host that has no address is not this one
+				for _, addr := range addrs {
+					peers[i].Addrs = append(peers[i].Addrs, addr.Unmap())
+				}
+			})
 		}
+		lookups.Wait()
 	}
 	return peers
 }
@@ -89,8 +93,8 @@ func (f *Finder) notListed(peers []discovery.Peer) error {
 }
 
 func (o *Options) resolver() func(context.Context, string, string) ([]netip.Addr, error) {
-	if o.Resolve == nil {
-		return net.DefaultResolver.LookupNetIP
+	if o.Resolve != nil {
+		return o.Resolve
 	}
-	return o.Resolve
+	return func(ctx context.Context, _, host string) ([]netip.Addr, error) { return o.System.LookupIPs(ctx, host) }
 }

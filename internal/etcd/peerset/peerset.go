@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/podname"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -49,7 +50,9 @@ type Options struct {
 
 	LocalAddrs func(iface string) ([]netip.Addr, error) // nil means discovery.LocalAddrs
 	Hostname   func() (string, error)                   // nil means os.Hostname
-	// Resolve is the system's resolver. It is net.DefaultResolver if nil.
+	// System is the system's resolver. One run shares it, so that a slow lookup is waited for only once.
+	System *dial.Resolver
+	// Resolve replaces System in tests.
 	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -50,7 +51,7 @@ func (r *run) leaveOut(ctx context.Context, s survey) *exit.Error {
 
 // defragments reports whether a voter that gives no status is only busy with a defragmentation.
 func (r *run) defragments(ctx context.Context, m member) bool {
-	ctx, cancel := context.WithTimeout(ctx, etcdclient.DialTime) // its host may be off
+	ctx, cancel := dial.WithTimeout(ctx, etcdclient.DialTime) // its host may be off
 	defer cancel()
 	activity, err := r.conn.Cluster.ActivityOf(ctx, m.Member)
 	return err == nil && activity.Defragments

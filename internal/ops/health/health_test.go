@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -141,6 +142,7 @@ func TestReport(t *testing.T) {
 		{"stuck with an old alarm", []change{stuck("c"), oldAlarm}, Unhealthy, differ, "check its disk", "NOSPACE"},
 		{"undiscovered beside a stuck voter", []change{undiscovered, stuck("b")}, Unknown, differ, "do not remove", remove},
 		{"read cut off", []change{observe("c", func(o *observation) { o.Err = refused() })}, NotAsked, differ, "cannot ask", "start etcd"},
+		{"expired lookup", []change{failing("c", &net.DNSError{Name: "c", IsTimeout: true})}, NotAsked, differ, "lookup c", "replace"},
 		{"separate cluster", []change{down, displacedBy("http://c:2380")}, OtherCluster, differ, "started a separate cluster bad", remove},
 		{"address reused", []change{down, displacedBy("http://x:2380")}, OtherCluster, differ, remove, "separate"},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -243,6 +244,8 @@ func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 	case denied(o.Err):
 		e := etcdclient.AccessDenied(m.ClientURLs, o.Err)
 		return row.with(NotAsked, "cannot ask: "+e.Msg, e.Hints...)
+	case dial.LookupExpired(o.Err):
+		return row.with(NotAsked, why, "check the name servers and the search domains in this host's /etc/resolv.conf")
 	case o.peerCertExpired(s.Now): // etcd serves no client until it has reached a quorum once
 		return row.with(state, "it does not serve clients, and its peer certificate has expired", renewHint)
 	case o.logEnd > 0 && o.logEnd < o.acknowledged:

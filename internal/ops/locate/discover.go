@@ -1,10 +1,12 @@
 package locate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -20,7 +22,7 @@ func (t Target) Discover(ctx context.Context) Cluster {
 			at.Peers, at.DiscoveryErr = t.Finder.CurrentPeers(ctx, provider, false)
 		}
 	}
-	book := &peerset.AddressBook{}
+	book := &peerset.AddressBook{System: cmp.Or(t.Access.Resolver, new(dial.Resolver))}
 	book.Update(slices.Concat(t.Hosts, at.Peers))
 	at.Access.Dial = book.Dial
 	if len(t.Endpoints) == 0 && len(at.Peers) > 0 {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -198,8 +199,9 @@ func (at Cluster) listAt(ctx context.Context, endpoint string) (etcdclient.List,
 	return list, err
 }
 
+// localList asks an endpoint that has just answered, so the limit allows for any distance.
 func localList(ctx context.Context, endpoint string, access etcdclient.Access) (etcdclient.List, error) {
-	ctx, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+	ctx, cancel := context.WithTimeout(ctx, etcdclient.DialTime+dial.MaxDistanceTime)
 	defer cancel()
 	client, err := etcdclient.OpenContext(ctx, []string{endpoint}, access)
 	if err != nil {

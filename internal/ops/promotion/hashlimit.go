@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 )
 
@@ -47,7 +48,7 @@ func (b *hashBackoff) failed(began, now time.Duration, why reason) {
 
 // compareWithin is compareHashes with a time limit. It starts a pause if there is no result.
 func (p *Promotion) compareWithin(ctx context.Context, limit time.Duration, voters []etcdclient.Member, revision int64) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := dial.WithTimeout(ctx, limit)
 	defer cancel()
 	began := p.opts.Clock()
 	err := p.compareHashes(limited, voters, revision)

@@ -34,6 +34,7 @@ const (
 // peerPort is what a run remembers about its peer port, also while the barrier is closed.
 type peerPort struct {
 	listenAddr    netip.Addr // for --listen-self; invalid until it is found
+	addrAwaited   bool       // a search for listenAddr has failed
 	firstOpenedAt time.Time  // when the first barrier was opened
 	caStamp       string     // identifies the peer CA file that the barrier has read
 	// listenErr is the error of the last attempt to listen for peers, or nil if that succeeded.
@@ -80,6 +81,7 @@ func (a *agent) openBarrier(ctx context.Context) error {
 			}
 		}
 		a.watcher = peerset.NewWatcher(context.WithoutCancel(ctx), a.Log, look) // it outlives --timeout, which may be extended
+		a.watcher.Addrs.System = a.Discovery.System
 	}
 	if a.discovered != nil {
 		a.watcher.Addrs.Update(a.discovered.Peers)
@@ -205,10 +207,10 @@ func (a *agent) barrierConfig() barrier.Config {
 		Start: barrier.Start{
 			Nonce: rand.Text(), Plan: barrierPlan(a.plan), State: barrier.Waiting, Without: a.leftOutNames(), Restore: a.restore.Announced(),
 		},
-		TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Bind: a.bind, DirUnchanged: a.revalidateAnswer, Clock: a.clock, Log: a.Log,
+		TLS: a.peerTLS(a.EtcdVersion), Dial: a.peerDialer(), Bind: a.bind, DirUnchanged: a.revalidateAnswer, Clock: a.clock, Log: a.Log,
 	}
-	if cfg.Dial == nil && a.watcher != nil {
-		cfg.Dial = a.watcher.Addrs.Dial
+	if a.dry {
+		cfg.Lookups = barrier.AwaitAllLookups
 	}
 	if a.Restore != nil {
 		a.Restore.Source.Announce(&cfg)
@@ -250,6 +252,17 @@ func (a *agent) barrierConfig() barrier.Config {
 	return cfg
 }
 
+// peerDialer dials a peer at its discovered addresses, or else asks the system's resolver.
+func (a *agent) peerDialer() barrier.DialFunc {
+	switch {
+	case a.dial != nil:
+		return a.dial
+	case a.watcher != nil:
+		return a.watcher.Addrs.Dial
+	}
+	return a.Discovery.System.Dial
+}
+
 // barrierPlan is the barrier's view of a plan.
 func barrierPlan(plan *seed.Plan) barrier.Plan {
 	p := barrier.Plan{Digest: plan.Digest(), Self: plan.MemberID.String(), Content: describeContent(plan)}
@@ -281,9 +294,10 @@ func (a *agent) warnOfOwnCert(peerURLs []string) {
 	}
 }
 
-// askOnce probes the members of a plan at the addresses of the given peers. It does not listen.
+// askOnce probes the members of a plan at the addresses of the given peers. It does not listen, and
+// a slow name server does not delay it, because a restart calls it.
 func (a *agent) askOnce(ctx context.Context, plan *seed.Plan, peers []discovery.Peer) (barrier.View, error) {
 	start := a.barrierConfig().Start
 	start.Plan = barrierPlan(plan)
-	return a.probe(ctx, a.EtcdVersion, start, peers)
+	return a.probeAwaiting(ctx, barrier.AwaitNoLookups, a.EtcdVersion, start, peers)
 }

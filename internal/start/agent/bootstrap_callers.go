@@ -37,7 +37,7 @@ func (a *agent) listenForUnlistedEtcd(ctx context.Context) bool {
 			return false
 		}
 		defer b.Close()
-		wait = callers.ListenAloneTime
+		wait = callers.AloneTime(a.plan, a.Discovery.GivenSize())
 		a.bootstrap.callers.Awaited = true
 	case mayBeStale:
 		wait = callers.ListenTime - a.port.age()

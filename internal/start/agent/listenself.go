@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -20,6 +21,9 @@ func (a *agent) findListenAddr() (err error) {
 		return nil
 	}
 	search := handoff.AddrSearch{Finder: a.finder(), Found: a.discovered, LastAddr: a.port.listenAddr}
+	if a.port.addrAwaited { // etcd cannot start anyway, so a slow name server gets its time
+		search.LookupTime = dial.LookupTime
+	}
 	switch {
 	case a.state.Self != nil:
 		search.PeerURLs = a.state.Self.PeerURLs
@@ -47,6 +51,7 @@ func (a *agent) awaitListenAddr(ctx context.Context, step decision.Step) (paused
 	if absent == nil {
 		return false, nil
 	}
+	a.port.addrAwaited = true
 	wait := progress.Wait{For: "this member's address"}.Because(exit.Describe(absent))
 	if err := a.pauseRestart(ctx, listenSelfPause, wait); err != nil {
 		return true, a.signalError(err)

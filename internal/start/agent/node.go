@@ -67,9 +67,15 @@ func Probe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
 
 // probe asks the members of a plan once, at the addresses of the given peers if they have any.
 func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, peers []discovery.Peer) (barrier.View, error) {
-	var book peerset.AddressBook
+	return n.probeAwaiting(ctx, barrier.AwaitAllLookups, etcdVersion, as, peers)
+}
+
+func (n *Node) probeAwaiting(
+	ctx context.Context, lookups barrier.Lookups, etcdVersion string, as barrier.Start, peers []discovery.Peer,
+) (barrier.View, error) {
+	book := peerset.AddressBook{System: n.Discovery.System}
 	book.Update(peers)
-	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Log: n.Log}.Round(ctx, as)
+	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Lookups: lookups, Log: n.Log}.Round(ctx, as)
 	if err != nil {
 		return view, configError(exit.ReasonPeerTLS, "cannot ask the peers", err)
 	}
@@ -84,6 +90,7 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
 		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
 		CipherSuites: n.Etcd.CipherSuites, MinVersion: n.Etcd.TLSMinVersion, MaxVersion: n.Etcd.TLSMaxVersion, EtcdMinor: minor,
+		Resolver: n.Discovery.System,
 	}
 }
 

@@ -72,7 +72,7 @@ func (a *agent) askPeers(ctx context.Context) error {
 		a.findRemoved()
 	}
 	n := a.restartNode()
-	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Log: a.Log}
+	prober := barrier.Prober{TLS: a.peerTLS(a.EtcdVersion), Dial: a.dial, Lookups: barrier.AwaitNoLookups, Log: a.Log}
 	start := time.Now()
 	round, err := restartcheck.AskPeers(a.timeLimit.unlimited, n, a.finder(), prober, a.restart.roundTime)
 	if err != nil {

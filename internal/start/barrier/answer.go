@@ -14,7 +14,7 @@ type refusal struct {
 	at     time.Duration
 }
 
-// recordRefusal records a request whose certificate etcd would refuse.
+// recordRefusal records a request whose certificate etcd would refuse, or cannot be checked yet.
 func (b *Barrier) recordRefusal(c announcement, known bool, r refusal) {
 	b.log.Debug("a call is refused", zap.String("claims_to_be", c.id), zap.String("why", r.reason))
 	b.mu.Lock()

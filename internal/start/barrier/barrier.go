@@ -14,8 +14,22 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
+)
+
+// Lookups says which lookups do not count for the limit of a probe.
+type Lookups int
+
+const (
+	// AwaitPeersLookups waits while a peer checks this node's certificate. This node's own lookups go on
+	// in the background, and serve a later round.
+	AwaitPeersLookups Lookups = iota
+	// AwaitAllLookups is for a single round, which no later one can correct.
+	AwaitAllLookups
+	// AwaitNoLookups is for a restart, which no name server may delay.
+	AwaitNoLookups
 )
 
 // Config is the start state of a Barrier.
@@ -26,6 +40,8 @@ type Config struct {
 	TLS    peertls.Config
 	Dial   DialFunc // nil: the system's resolver and dialer
 	Bind   BindFunc // nil: this host's addresses
+	// Lookups says which lookups may prolong a round.
+	Lookups Lookups
 	// Joining makes other agents get 503 instead of this agent's state. A node that joins a running
 	// cluster sets it, because its peers get their information from etcd.
 	Joining bool
@@ -79,8 +95,11 @@ func New(cfg Config) (*Barrier, error) {
 		return nil, err
 	}
 	b := &Barrier{
-		prober: prober{client: client{checker: m, dial: cfg.Dial}, selfWait: RoundTime},
-		log:    cfg.Log, dirUnchanged: cfg.DirUnchanged, clock: cfg.Clock,
+		prober: prober{
+			client:   client{checker: m, dial: cfg.Dial, awaitsSourceCheck: cfg.Lookups != AwaitNoLookups},
+			selfWait: RoundTime, awaitsOwnLookups: cfg.Lookups == AwaitAllLookups,
+		},
+		log: cfg.Log, dirUnchanged: cfg.DirUnchanged, clock: cfg.Clock,
 		stepLock: make(chan struct{}, 1), wake: make(chan struct{}, 1), wakeLimit: rate.NewLimiter(rate.Every(wakeEvery), wakeBurst),
 		joining: cfg.Joining, raftClients: make(raftClients),
 		announcements: make(map[string]announcement), lastRequest: make(map[string]time.Duration),
@@ -92,7 +111,7 @@ func New(cfg Config) (*Barrier, error) {
 		b.raftClients[[3]string{c.From, c.To, c.Cluster}] = c
 	}
 	if b.prober.dial == nil {
-		b.prober.dial = (&net.Dialer{}).DialContext
+		b.prober.dial = new(dial.Resolver).Dial
 	}
 	if b.dirUnchanged == nil {
 		b.dirUnchanged = func() bool { return true }

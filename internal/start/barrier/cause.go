@@ -31,6 +31,8 @@ const (
 	CauseWrongName                      // the certificate is for other names
 	CauseExpired                        // the certificate has expired
 	CauseUnknownAuthority               // no trusted CA has signed the certificate
+	CauseLookupExpired                  // a lookup of this node got no answer in time
+	CausePeerLookup                     // a lookup of the peer for this node's certificate got no answer in time
 )
 
 // Trust tells which side made TLS fail.
@@ -74,6 +76,9 @@ func (s *ProbeResult) fail(err error) {
 		s.Trust = BadCert
 		s.Cause = causeOf(cert.Findings)
 		s.CertFindings = cert.Findings.Messages()
+	case errors.As(err, &dns) && dns.IsTimeout:
+		s.Cause = CauseLookupExpired
+		s.Detail = dns.Error()
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		s.Cause = CauseTimeout
 	case errors.As(err, &dns):

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
@@ -33,6 +34,9 @@ type client struct {
 	// onLateHandshake is called when a handshake succeeds after its round has ended. The peer
 	// closes the connection unless another round uses it soon. It may be nil.
 	onLateHandshake func()
+	// awaitsSourceCheck keeps the lookups with which a peer checks this node's certificate from counting for
+	// a request's limit. etcd repeats them for each connection, so no later request would be faster.
+	awaitsSourceCheck bool
 
 	mu   sync.Mutex
 	idle map[hosturl.URL]*connection
@@ -48,6 +52,9 @@ type connection struct {
 	http   *http.ClientConn
 	err    error
 	opened time.Duration
+
+	used bool // a request has been sent
+	slow bool // the peer took long to check this node's certificate
 }
 
 func (c *connection) handshaking() bool {
@@ -206,12 +213,34 @@ func (s *session) send(ctx context.Context, path string) (*response, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	endCheck := s.beginSourceCheck(ctx)
 	resp, err := s.roundTrip(ctx, path)
+	endCheck()
 	if err != nil {
 		s.close()
 	}
 	return resp, err
 }
+
+// beginSourceCheck pauses the limit during a connection's first request, if the peer needs lookups to
+// check this node's certificate.
+func (s *session) beginSourceCheck(ctx context.Context) (end func()) {
+	conn := s.conn
+	first := !conn.used
+	conn.used = true
+	if !first || !s.client.awaitsSourceCheck || s.url.Scheme != "https" || !s.client.checker.NeedsLookups(conn.socket.LocalAddr()) {
+		return func() {}
+	}
+	began := time.Now()
+	resume := dial.Pause(ctx, dial.SourceCheckTime)
+	return func() {
+		resume()
+		conn.slow = time.Since(began) > slowCheckTime
+	}
+}
+
+// isSlow reports whether another connection would take as long to be admitted as the open one did.
+func (s *session) isSlow() bool { return s.conn != nil && s.conn.slow }
 
 func (s *session) roundTrip(ctx context.Context, path string) (*response, error) {
 	if bug, ok := errors.AsType[*panics.Error](s.conn.err); ok {

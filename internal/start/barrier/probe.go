@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 )
@@ -16,19 +17,30 @@ import (
 type prober struct {
 	client
 	// selfWait is how long a complete round still waits for the answer at this member's own URL.
-	selfWait   time.Duration
-	missedSelf bool // the last round ended before this member's own URL had answered
+	selfWait         time.Duration
+	missedSelf       bool // the last round ended before this member's own URL had answered
+	awaitsOwnLookups bool // they do not count for the limit of a round
 }
 
 // round probes all other members at the same time. If last is nil, it also probes this member's own
 // URL. Otherwise it reuses last as the result for that URL, unless an etcd answers for another member.
 func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *ProbeResult) Round {
-	ctx, cancel := context.WithTimeout(ctx, plan.RoundTime())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	withTimeout := dial.WithTimeoutIncludingLookups
+	if p.awaitsOwnLookups {
+		withTimeout = dial.WithTimeout
+	}
 	others := plan.Others()
 	r := Round{Peers: make([]ProbeResult, len(others)), Self: ProbeResult{Peer: plan.Self, Cause: CauseNotAwaited, Detail: "no answer yet"}}
 	ask := func(m Member) ProbeResult {
+		ctx, stop := withTimeout(ctx, plan.RoundTime())
+		defer stop()
+		planned, _ := ctx.Deadline()
 		s := p.askMember(ctx, m, c, plan.connectionAge(m, c.state))
+		if granted, _ := ctx.Deadline(); time.Now().After(planned) {
+			s.extension = min(granted.Sub(planned), time.Since(planned))
+		}
 		switch {
 		case s.Cause == CauseTimeout:
 			s.Detail = "no answer within " + plan.RoundTime().String()
@@ -121,7 +133,8 @@ func (p *prober) askURL(ctx context.Context, id, raw string, c announcement, max
 	session := p.begin(u, header, maxAge)
 	s.identify(ctx, session)
 	s.Addr = session.addr
-	if maxAge > 0 && (s.Kind == Agent || s.Cause == CauseTimeout) { // after a timeout, only a running handshake is left
+	reusable := s.Kind == Agent || (s.Kind == Etcd && session.isSlow())
+	if maxAge > 0 && (reusable || s.Cause == CauseTimeout) { // after a timeout, only a running handshake is left
 		session.keep()
 	} else {
 		session.close()
@@ -138,6 +151,10 @@ func (s *ProbeResult) identify(ctx context.Context, session *session) {
 	case resp.header.Get(refusedHeader) != "":
 		s.Trust = RefusesOwnCert
 		s.Cause, s.Detail = parseRefusal(resp.body)
+	case resp.header.Get(lookupHeader) != "":
+		s.Cause = CausePeerLookup
+		s.Detail = "it cannot check this node's certificate yet: " + sanitize(resp.header.Get(lookupHeader))
+		s.Busy = true
 	case resp.status == http.StatusOK && resp.bodyErr != nil:
 		s.Kind = Garbage
 		s.Detail = "answer broken off: " + sanitize(resp.bodyErr.Error())

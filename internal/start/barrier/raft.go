@@ -24,13 +24,49 @@ type Caller struct {
 	PeerURLs []string
 	// At is the time of its last request, since boot.
 	At time.Duration
+	// Unverified is set if a trusted CA has signed its certificate, but the lookups for its source address
+	// have not ended. Such a request may prevent a bootstrap, and proves nothing else.
+	Unverified bool
 }
 
 // raftClients are the etcds that have sent a request, by caller and called member.
 type raftClients map[[3]string]Caller
 
-// recordRaftRequest records the caller. The request itself is answered with 404.
-func (b *Barrier) recordRaftRequest(h http.Header) {
+// serveRaft records an etcd's request, and answers it with 404.
+func (s *server) serveRaft(w http.ResponseWriter, r *http.Request) {
+	held := time.After(raftHoldTime)
+	findings, err := s.checkClient(r, quickCheckTime)
+	if err != nil {
+		s.onRaftRequest(r.Header, true)
+		findings, err = s.checkClient(r, raftHoldTime)
+	}
+	if err == nil && len(findings) == 0 {
+		s.onRaftRequest(r.Header, false)
+	}
+	if r.TLS != nil {
+		s.hold(r, held)
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(ioTimeout)) // it fails only if the caller is gone
+	http.NotFound(w, r)
+}
+
+// hold waits until the time is up, unless too many requests are held already.
+func (s *server) hold(r *http.Request, until <-chan time.Time) {
+	select {
+	case s.raftSlots <- struct{}{}:
+		defer func() { <-s.raftSlots }()
+	default:
+		return
+	}
+	select {
+	case <-until:
+	case <-s.closing: // net/http does not notice a closed connection while a body is unread
+	case <-r.Context().Done():
+	}
+}
+
+// recordRaftRequest records the caller. An unverified request does not replace a verified one.
+func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
 	c := Caller{From: headerID(h, "X-Server-From"), To: headerID(h, "X-Raft-To"), Cluster: headerID(h, "X-Etcd-Cluster-Id")}
 	if !validID(c.From) || !validID(c.To) || !validID(c.Cluster) {
 		return
@@ -39,15 +75,19 @@ func (b *Barrier) recordRaftRequest(h http.Header) {
 		c.PeerURLs = sanitizeAll(strings.Split(urls, ","))
 	}
 	c.At = b.clock()
+	c.Unverified = unverified
 	key := [3]string{c.From, c.To, c.Cluster}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, known := b.raftClients[key]
+	last, known := b.raftClients[key]
+	if known && unverified && !last.Unverified {
+		return
+	}
 	if !known && len(b.raftClients) >= maxRaftClients {
 		return
 	}
 	b.raftClients[key] = c
-	if !known {
+	if !known || last.Unverified != unverified {
 		signal(b.wake)
 	}
 }
@@ -57,13 +97,13 @@ func headerID(h http.Header, name string) string {
 	return strings.TrimLeft(strings.ToLower(h.Get(name)), "0")
 }
 
-// Callers lists the etcds of a cluster that have sent a request here for one of its
+// Callers lists the etcds of a cluster that have sent a verified request here for one of its
 // members, in ascending order.
 func (b *Barrier) Callers(member, cluster string) (list []Caller) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.raftClients {
-		if c.To == member && c.Cluster == cluster {
+		if c.To == member && c.Cluster == cluster && !c.Unverified {
 			list = append(list, c)
 		}
 	}

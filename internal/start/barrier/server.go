@@ -26,6 +26,9 @@ const (
 	// connection, and may open the next before the last one has ended here.
 	maxPerHost  = 2 * MaxMembers
 	maxRequests = MaxMembers
+	// maxHeldRequests is how many requests of etcds are held at a time, so that they leave connections
+	// for agents. Each member sends up to eight.
+	maxHeldRequests = maxPerHost / 2
 	// maxSnapshotReaders is how many peers may read a snapshot at the same time; others try again
 	// later.
 	maxSnapshotReaders = 16
@@ -39,7 +42,10 @@ const (
 	refusedHeader = "Etcdinit-Refused"
 	// busyHeader distinguishes the 503 of an agent from that of a proxy whose backend is down.
 	busyHeader = "Etcdinit-Busy"
-	maxRefusal = 2 << 10
+	// lookupHeader goes with busyHeader, and has the expired lookup that keeps the client's certificate
+	// from being checked.
+	lookupHeader = "Etcdinit-Lookup"
+	maxRefusal   = 2 << 10
 )
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
@@ -49,21 +55,26 @@ type answerFunc func(c announcement, known bool) (a *Answer, sent func())
 // server answers peers on the member's listen-peer-urls.
 type server struct {
 	http          http.Server
-	requestSlots  chan struct{} // one token for each request in progress
-	snapshotSlots chan struct{} // and one for each snapshot that is being read
+	requestSlots  chan struct{}   // one token for each request in progress
+	snapshotSlots chan struct{}   // and one for each snapshot that is being read
+	raftSlots     chan struct{}   // and one for each request of an etcd that is held
+	closing       <-chan struct{} // closed when the server stops
+	signalClosing context.CancelFunc
 	checker       *peertls.Checker
 	snapshot      func() (*os.File, error) // nil: this agent serves no snapshot
 	answer        answerFunc
 	onRefusal     func(c announcement, known bool, reason refusal)
-	onRaftRequest func(http.Header) // is called for each request of an etcd
+	onRaftRequest func(h http.Header, unverified bool) // is called for each request of an etcd
 	listeners     []net.Listener
 	done          sync.WaitGroup
 }
 
 func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error),
-	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header), z *zap.Logger,
+	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header, bool), z *zap.Logger,
 ) (*server, error) {
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &server{
+		raftSlots: make(chan struct{}, maxHeldRequests), closing: life.Done(), signalClosing: stop,
 		requestSlots: make(chan struct{}, maxRequests), snapshotSlots: make(chan struct{}, maxSnapshotReaders),
 		checker: m, snapshot: snapshot, answer: answer, onRefusal: refused, onRaftRequest: raft,
 	}
@@ -102,6 +113,10 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 // running etcds of the cluster call this address too, and a 403 makes them stop.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close") // an etcd must dial for each request, which shows where its name leads
+	if strings.HasPrefix(r.URL.Path, raftPath) {
+		s.serveRaft(w, r)
+		return
+	}
 	content := r.URL.Path == ContentPath && s.snapshot != nil
 	work := s.requestSlots
 	if content { // a slow reader does not keep others from asking
@@ -114,16 +129,21 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		respondBusy(w)
 		return
 	}
-	if strings.HasPrefix(r.URL.Path, raftPath) && len(s.checkClient(r)) == 0 {
-		s.onRaftRequest(r.Header)
-	}
 	served := r.URL.Path == Path || content
 	if !served || r.URL.RawQuery != "" || r.Method != http.MethodGet {
 		http.NotFound(w, r)
 		return
 	}
 	c, known := parseAnnouncement(r.Header.Get(announcementHeader))
-	if reason := s.checkClient(r); len(reason) > 0 {
+	reason, expired := s.checkClient(r, sourceCheckTime)
+	if expired != nil {
+		text := sanitize(expired.Error())
+		s.onRefusal(c, known, refusal{reason: text, cause: CauseLookupExpired})
+		w.Header().Set(lookupHeader, text)
+		respondBusy(w)
+		return
+	}
+	if len(reason) > 0 {
 		text := truncate(printable(reason.String()), maxRefusal)
 		s.onRefusal(c, known, refusal{reason: text, cause: causeOf(reason)})
 		w.Header().Set(refusedHeader, "certificate")
@@ -160,16 +180,19 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type acceptedKey struct{}
 
 // checkClient reports why etcd would refuse a client. Like etcd, it checks a connection only once.
-func (s *server) checkClient(r *http.Request) peertls.Findings {
+// The error is that of a lookup which has not ended within the limit.
+func (s *server) checkClient(r *http.Request, limit time.Duration) (peertls.Findings, error) {
 	accepted, known := r.Context().Value(acceptedKey{}).(*bool)
 	if known && *accepted {
-		return nil
+		return nil, nil
 	}
-	reason := s.checker.CheckClient(r.Context(), r.TLS, r.RemoteAddr)
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	defer cancel()
+	reason, err := s.checker.CheckClient(ctx, r.TLS, r.RemoteAddr)
 	if known {
-		*accepted = len(reason) == 0
+		*accepted = err == nil && len(reason) == 0
 	}
-	return reason
+	return reason, err
 }
 
 // respondBusy tells a peer to ask again.
@@ -206,6 +229,7 @@ func (p deadlineWriter) Write(b []byte) (int, error) {
 }
 
 func (s *server) close() error {
+	s.signalClosing()
 	err := s.http.Close()
 	for _, l := range s.listeners {
 		if cerr := l.Close(); cerr != nil && !errors.Is(cerr, net.ErrClosed) {

@@ -1,8 +1,13 @@
 package barrier
 
-import "time"
+import (
+	"time"
 
-// RoundTime limits a round of probes of up to roundSize members.
+	"github.com/etcdinit/etcdinit/internal/base/dial"
+)
+
+// RoundTime limits a round of probes of up to roundSize members. A member that accepts the connection may
+// get more time, see View.Extension.
 const (
 	RoundTime = 2 * time.Second
 	roundSize = 16
@@ -44,11 +49,22 @@ const (
 	nextURLTime = RoundTime / 8
 	// waitingConnectionAge is for a waiting agent, which only wants to know who is there.
 	waitingConnectionAge = time.Minute
+	// slowCheckTime is how long an etcd must take to admit a connection for later rounds to reuse it.
+	slowCheckTime = RoundTime / 2
 )
 
 // Time limits for answers.
 const (
 	ioTimeout = 2 * time.Second
+	// sourceCheckTime limits the lookups for an agent's certificate, so that it gets an answer in its round.
+	sourceCheckTime = 1500 * time.Millisecond
+	// quickCheckTime is how long those lookups may keep an etcd's request from being recorded.
+	quickCheckTime = 100 * time.Millisecond
+	// raftHoldTime delays the answer to an etcd that uses TLS. etcd dials again as soon as it has its
+	// answer, and so many handshakes would use up a small CPU limit. It gives up after five seconds.
+	raftHoldTime = 3 * time.Second
+	// CallInterval is the longest time between two requests of a running etcd whose lookups succeed.
+	CallInterval = raftHoldTime + dial.LookupTime
 	// contentTimeout is how long a peer may take for each part of a snapshot.
 	contentTimeout = 30 * time.Second
 )

@@ -34,7 +34,8 @@ type ProbeResult struct {
 	Trust        Trust    // NoAnswer: whether certificates or TLS prevented an answer
 	Busy         bool     // NoAnswer: an agent runs there that tells nothing now; it may be joining
 
-	proposalKey string // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
+	proposalKey string        // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
+	extension   time.Duration // see View.Extension
 }
 
 // Round is one round of probes: a probe result of every other member, and of this agent's own URL.
@@ -102,7 +103,8 @@ type PeerView struct {
 	// one. The client's identity is not verified, and an agent that gives no answers records no
 	// requests.
 	Contacted bool
-	// RefusalReason reports why its last requests got no answer, if etcd would refuse their certificate.
+	// RefusalReason reports why its last requests got no answer, if etcd would refuse their certificate
+	// or a lookup for that check has expired.
 	// The client's identity is not verified, so this is only for messages.
 	RefusalReason string
 	// RefusalCause classifies RefusalReason.
@@ -127,6 +129,9 @@ func (p *PeerView) Summary() string {
 
 // View is the input of a decision.
 type View struct {
+	// Extension is how long the last round went on after its limit for a member that had accepted the
+	// connection, because that member is far away or was checking this node's certificate.
+	Extension time.Duration
 	Plan      Plan
 	State     State
 	Disk      roster.DiskID

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -21,13 +22,26 @@ const (
 	// ListenAloneTime is how long a list of one listens for a running cluster. It also covers the
 	// first retransmission of a connection attempt that was dropped while the host was down.
 	ListenAloneTime = time.Second
+	// lookupTime is how long the members need to look up this node if their first name server is down.
+	lookupTime = 5 * time.Second
 )
+
+// AloneTime is how long a node listens if only a caller can show that its cluster is running. The only
+// member of a plan also allows for the callers' lookup of its name, unless --size confirms the plan.
+// givenSize is that flag's value, or 0.
+func AloneTime(plan *seed.Plan, givenSize int) time.Duration {
+	host := hosturl.FirstHost(plan.Self.PeerURLs)
+	if len(plan.Members) > 1 || givenSize == 1 || hosturl.IsIP(host) || hosturl.Loopback(host) {
+		return ListenAloneTime
+	}
+	return ListenAloneTime + lookupTime
+}
 
 // History has the callers of a whole run, which may open several barriers.
 type History struct {
 	Connected []barrier.Caller
 	Answers   []barrier.EtcdAnswer // the last answers of the callers outside the plan
-	Awaited   bool                 // the members of a running cluster have had ListenAloneTime to connect
+	Awaited   bool                 // the members of a running cluster have had AloneTime to connect
 }
 
 // Ask adds the barrier's callers, and asks each etcd outside the plan for its members. The members of the
@@ -40,7 +54,7 @@ func (h *History) Ask(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) 
 		h.Connected = append(slices.DeleteFunc(h.Connected, same), c)
 	}
 	outside := h.Outside(plan)
-	ctx, cancel := context.WithTimeout(ctx, barrier.RoundTime/2)
+	ctx, cancel := dial.WithTimeout(ctx, barrier.RoundTime/2)
 	defer cancel()
 	answers := make([]barrier.EtcdAnswer, len(outside))
 	var wg sync.WaitGroup

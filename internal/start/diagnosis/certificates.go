@@ -53,8 +53,15 @@ func ownTLSFinding(r *barrier.ProbeResult) Finding {
 	return Finding{rank: mistake, cause: "this node's peer certificate " + problem, problem: "bad certificate", example: r.Detail, hint: hint}
 }
 
-// refusedHere is about a peer whose requests get no answer, because etcd would refuse its certificate.
+// refusedHere is about a peer whose requests get no answer, because etcd would refuse its certificate,
+// or because that is not known yet.
 func refusedHere(p *barrier.PeerView) Finding {
+	if p.RefusalCause == barrier.CauseLookupExpired {
+		return Finding{
+			rank: absent, cause: "this node's name servers do not answer for %s",
+			problem: "its certificate cannot be checked yet", example: p.RefusalReason, hint: nameServersHint,
+		}
+	}
 	found := badCertificate(p.RefusalCause, p.RefusalReason)
 	found.problem = "its requests are refused here"
 	return found
@@ -69,7 +76,7 @@ func CertificateWarnings(peers []barrier.PeerView) []exit.Message {
 		if p.Last.Trust == barrier.BadCert || p.Last.Trust == barrier.RefusesOwnCert {
 			groups = addFinding(groups, tlsFinding(&p.Last), p)
 		}
-		if p.RefusalReason != "" {
+		if p.RefusalReason != "" && p.RefusalCause != barrier.CauseLookupExpired {
 			groups = addFinding(groups, refusedHere(p), p)
 		}
 	}

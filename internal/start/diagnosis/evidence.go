@@ -102,9 +102,11 @@ func minorityMayBeLeftOut(e *evidence) bool {
 	return e.Recovery == nil && len(e.missing()) > 0 && len(e.Without) < e.minority()
 }
 
-// missing returns the awaited peers that neither answer nor connect.
+// missing returns the awaited peers that neither answer nor connect. An expired lookup does not show that.
 func (e *evidence) missing() []barrier.PeerView {
-	return slices.DeleteFunc(slices.Clone(e.peers), func(p barrier.PeerView) bool { return !unreachable(&p) || p.Contacted })
+	return slices.DeleteFunc(slices.Clone(e.peers), func(p barrier.PeerView) bool {
+		return !unreachable(&p) || p.Contacted || p.Last.Cause == barrier.CauseLookupExpired || p.Last.Cause == barrier.CausePeerLookup
+	})
 }
 
 func (e *evidence) minority() int { return (len(e.Plan.Members) - 1) / 2 }

@@ -249,6 +249,14 @@ func barrierSituations() []situation {
 	return []situation{
 		seen("no peer was started", probes{"b": refused, "c": refused}),
 		seen("a firewall drops packets to one peer", probes{"b": refused, "c": timeout}),
+		seen("slow name servers", probes{
+			"b": {Cause: barrier.CauseLookupExpired, Detail: "lookup b.example.org: the name servers have not answered yet"},
+			"c": {Cause: barrier.CausePeerLookup, Detail: "it cannot check this node's certificate yet: lookup a.example.org: i/o timeout"},
+		}),
+		shown("a caller cannot be looked up", func(_ *Facts, p *barrier.PeerView) {
+			p.RefusalCause = barrier.CauseLookupExpired
+			p.RefusalReason = "lookup b.example.org: the name servers have not answered yet"
+		}),
 		seen("one certificate for other names", probes{
 			"b": tls(barrier.BadCert, barrier.CauseWrongName, "the certificate does not cover b.example.org: it is for x"),
 			"c": tls(barrier.BadCert, barrier.CauseWrongName, "the certificate does not cover c.example.org: it is for x"),

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
@@ -16,7 +17,11 @@ const inboundTime = 5 * time.Second
 // inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
 // Finding if that is not so.
 func (f *Facts) inboundBlocked() Finding {
-	if f.BarrierAge < inboundTime || f.Dry || f.Disk == decision.DiskPendingNoRoster || reached(&f.View) {
+	limit := inboundTime
+	if f.FromInitialCluster && !hosturl.IsIP(hosturl.FirstHost(f.Plan.Self.PeerURLs)) { // the peers look this node up first
+		limit += dial.LookupTime
+	}
+	if f.BarrierAge < limit || f.Dry || f.Disk == decision.DiskPendingNoRoster || reached(&f.View) {
 		return Finding{}
 	}
 	var answering []barrier.PeerView

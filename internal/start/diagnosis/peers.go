@@ -233,6 +233,9 @@ func waiting(problem string) Finding {
 	return Finding{rank: waits, cause: "the bootstrap is still waiting for %s", problem: problem}
 }
 
+// nameServersHint is for a lookup that has expired.
+const nameServersHint = "check the name servers and the search domains in /etc/resolv.conf"
+
 // networkFinding is about a peer that does not answer.
 func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 	found := Finding{rank: absent, cause: "cannot reach %s", problem: "unreachable"}
@@ -244,6 +247,14 @@ func (f *Facts) networkFinding(p *barrier.PeerView) Finding {
 		firewall = "check that no NetworkPolicy or firewall blocks port " + port(p.Member.PeerURLs[0])
 	}
 	switch {
+	case p.Last.Cause == barrier.CauseLookupExpired:
+		found.cause = "this node's name servers do not answer for %s"
+		found.problem = "not asked yet: " + p.Last.Detail
+		found.hint = nameServersHint
+	case p.Last.Cause == barrier.CausePeerLookup:
+		found.cause = "the name servers do not answer on %s"
+		found.problem = p.Last.Detail
+		found.hint = nameServersHint + " of the peer that cannot check the certificate"
 	case p.OneWay || p.Contacted:
 		found.rank = blocked
 		found.cause = "connections work only from %s to this node, not back"

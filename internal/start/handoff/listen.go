@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
@@ -24,6 +25,8 @@ type AddrSearch struct {
 	Found     *peerset.Set     // the last complete answer of discovery, or nil
 	SeenPeers []discovery.Peer // the peers of the last answer, even an incomplete one
 	LastAddr  netip.Addr       // the result of this run's last search, if it had one
+	// LookupTime limits the lookups if it is longer than peerset.QuickTime.
+	LookupTime time.Duration
 }
 
 // Find returns the member's address. The error means that it is unknown, or that this host lacks it now.
@@ -83,7 +86,7 @@ func (s AddrSearch) loopbackFilter(ctx context.Context) func([]netip.Addr) []net
 
 // onOneHost reports whether the cluster has no other member, or another one is on loopback too.
 func (s AddrSearch) onOneHost(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+	ctx, cancel := context.WithTimeout(ctx, max(s.LookupTime, peerset.QuickTime))
 	defer cancel()
 	for _, m := range s.Members {
 		if hosturl.Share(m.PeerURLs, s.PeerURLs) {
@@ -152,7 +155,7 @@ func (s AddrSearch) configuredAddrs() []netip.Addr {
 
 // resolvedAddrs returns the addresses of the first of the member's hosts that has any.
 func (s AddrSearch) resolvedAddrs(ctx context.Context) []netip.Addr {
-	ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
+	ctx, cancel := context.WithTimeout(ctx, max(s.LookupTime, peerset.QuickTime))
 	defer cancel()
 	for _, u := range s.PeerURLs {
 		if addrs := slices.DeleteFunc(s.Finder.HostAddrs(ctx, hosturl.Host(u)), netip.Addr.IsUnspecified); len(addrs) > 0 {

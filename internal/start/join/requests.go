@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
@@ -120,7 +121,7 @@ func (t *Tracker) askContacts(ctx context.Context, id types.ID) map[types.ID]etc
 		}
 		for _, endpoint := range etcdclient.EndpointsOf(m) {
 			began := t.node.Clock()
-			request, cancel := context.WithTimeout(ctx, etcdclient.DialTime)
+			request, cancel := dial.WithTimeout(ctx, etcdclient.DialTime)
 			peers, err := t.conn.Cluster.Peers(request, endpoint)
 			cancel()
 			if err == nil {

@@ -26,9 +26,8 @@ const (
 	// ConnectTimeout is how long the members have to connect to a new learner. They usually do so
 	// within 60 ms, but the DNS cache of Kubernetes may deny the learner's name for 30 s.
 	ConnectTimeout = 40 * time.Second
-	// recentContact is how old a member's last request to this node may be. An etcd retries
-	// several times a second.
-	recentContact = 5 * time.Second
+	// recentContact is how old a member's last request to this node may be.
+	recentContact = barrier.CallInterval
 	// goneTime is how long the member list must lack this disk's learner before that counts.
 	goneTime = time.Second
 	// discoveryLag is how long the member list may have members that discovery lacks, because a

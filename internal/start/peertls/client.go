@@ -1,16 +1,20 @@
 package peertls
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 )
 
 const maxSources = 1024
@@ -22,17 +26,22 @@ const ComesFrom = ", and the call comes from "
 // CheckClient returns the reasons for which etcd would refuse a client, or none if etcd would accept it.
 // etcd checks the chain and the allowed names during the handshake, then the client's source
 // address, then the revocation list.
-func (m *Checker) CheckClient(ctx context.Context, state *tls.ConnectionState, remote string) Findings {
+//
+// The error means that nothing is known against the client, but a lookup for its address has expired.
+func (m *Checker) CheckClient(ctx context.Context, state *tls.ConnectionState, remote string) (Findings, error) {
 	if state == nil || !m.requireClientCert {
-		return nil
+		return nil, nil
 	}
 	chain := state.PeerCertificates
 	findings := m.verify(chain, requirements{m.listen.ClientCAs, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}, time.Now())
 	if len(findings) > 0 {
-		return findings
+		return findings, nil
 	}
+	var expired error
 	if !m.tls.SkipClientSAN {
-		if f := m.sourceChecker.check(ctx, chain[0], remote); f != "" {
+		var f string
+		f, expired = m.sourceChecker.check(ctx, chain[0], remote)
+		if f != "" {
 			findings = append(findings, Finding{Problem: WrongSource, Message: f})
 		}
 	}
@@ -41,7 +50,20 @@ func (m *Checker) CheckClient(ctx context.Context, state *tls.ConnectionState, r
 			findings = append(findings, Finding{Message: f})
 		}
 	}
-	return findings
+	if len(findings) > 0 {
+		return findings, nil
+	}
+	return nil, expired
+}
+
+// NeedsLookups reports whether a peer with the same settings must ask DNS to admit this node's
+// connection from a local address.
+func (m *Checker) NeedsLookups(local net.Addr) bool {
+	if !m.requireClientCert || m.tls.SkipClientSAN || m.client == nil || m.client.Leaf == nil {
+		return false
+	}
+	host, _, err := net.SplitHostPort(local.String())
+	return err == nil && len(m.client.Leaf.DNSNames) > 0 && m.client.Leaf.VerifyHostname(host) != nil
 }
 
 // resolver looks up a client's address: etcd uses the system's resolver.
@@ -71,23 +93,25 @@ func newSourceChecker(r resolver) *sourceChecker {
 	return &sourceChecker{resolver: r, seen: make(map[source]verdict)}
 }
 
-// check reports what is wrong with a client's address; "" if nothing is.
-func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remote string) string {
+// check reports what is wrong with a client's address; "" if nothing is. The error is that of
+// an expired lookup, which might have matched.
+func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remote string) (finding string, expired error) {
 	host, _, err := net.SplitHostPort(remote)
 	if err != nil {
-		return err.Error()
+		return err.Error(), nil
 	}
 	key := source{sha256.Sum256(leaf.Raw), host}
 	s.mu.Lock()
 	v, ok := s.seen[key]
 	s.mu.Unlock()
 	if ok && time.Now().Before(v.until) {
-		return v.finding
+		return v.finding, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, sourceLookupTimeout)
-	defer cancel()
+	v.finding, expired = s.lookUp(ctx, leaf, host)
+	if expired != nil {
+		return "", expired
+	}
 	keep := acceptedSourceTTL
-	v.finding = s.lookUp(ctx, leaf, host)
 	if v.finding != "" {
 		keep = refusedSourceTTL
 	}
@@ -98,22 +122,22 @@ func (s *sourceChecker) check(ctx context.Context, leaf *x509.Certificate, remot
 		clear(s.seen)
 	}
 	s.seen[key] = v
-	return v.finding
+	return v.finding, nil
 }
 
 // lookUp checks a client's certificate like etcd's listener. A certificate without names passes.
 // So does one that has the client's IP address. Otherwise one of its DNS names must resolve to that
 // address, or match its PTR record (also by a wildcard). etcd makes these lookups one after the other
 // and without a time limit. This function makes them at the same time.
-func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host string) string {
+func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host string) (finding string, expired error) {
 	nameless := len(leaf.IPAddresses) == 0 && len(leaf.DNSNames) == 0
 	hasAddress := len(leaf.IPAddresses) > 0 && leaf.VerifyHostname(host) == nil
 	if nameless || hasAddress {
-		return ""
+		return "", nil
 	}
 	refused := fmt.Sprintf("the certificate of %s is for %s%s%s", leaf.Subject.String(), names(leaf), ComesFrom, host)
 	if len(leaf.DNSNames) == 0 {
-		return refused
+		return refused, nil
 	}
 	var exact, wild []string
 	for _, name := range leaf.DNSNames {
@@ -126,13 +150,17 @@ func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	seen := make([]string, 1+len(exact))
+	unanswered := make([]error, len(seen))
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	good := false
-	note := func(i int, ok bool, text string) {
+	note := func(i int, ok bool, text string, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		seen[i] = text
+		if dial.LookupExpired(err) || errors.Is(err, context.Canceled) {
+			unanswered[i] = err
+		}
 		if good = good || ok; good {
 			cancel()
 		}
@@ -143,19 +171,22 @@ func (s *sourceChecker) lookUp(ctx context.Context, leaf *x509.Certificate, host
 			name = strings.TrimSuffix(name, ".")
 			return slices.Contains(exact, name) || slices.ContainsFunc(wild, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 		})
-		note(0, ok, lookupMessage("PTR of "+host, ptr, err))
+		note(0, ok, lookupMessage("PTR of "+host, ptr, err), err)
 	})
 	for i, name := range exact {
 		wg.Go(func() {
 			addrs, err := s.resolver.LookupHost(ctx, name)
-			note(i+1, slices.Contains(addrs, host), lookupMessage(name, addrs, err))
+			note(i+1, slices.Contains(addrs, host), lookupMessage(name, addrs, err), err)
 		})
 	}
 	wg.Wait()
 	if good {
-		return ""
+		return "", nil
 	}
-	return refused + " (" + strings.Join(seen, "; ") + ")"
+	if err := cmp.Or(unanswered...); err != nil {
+		return "", err
+	}
+	return refused + " (" + strings.Join(seen, "; ") + ")", nil
 }
 
 func lookupMessage(what string, found []string, err error) string {

@@ -85,8 +85,9 @@ func TestSources(t *testing.T) {
 			var got string
 			synctest.Test(t, func(t *testing.T) {
 				start := time.Now()
-				got = newSourceChecker(tt.dns).check(t.Context(), leaf, from+":4711")
-				if (got == "") != (tt.want == nil) || time.Since(start) >= sourceLookupTimeout {
+				var err error
+				got, err = newSourceChecker(tt.dns).check(t.Context(), leaf, from+":4711")
+				if err != nil || (got == "") != (tt.want == nil) || time.Since(start) > 0 {
 					t.Errorf("after %s: %q", time.Since(start), got)
 				}
 			})
@@ -102,7 +103,7 @@ func TestSources(t *testing.T) {
 		dns := ptr("a.example.org.")
 		s := newSourceChecker(dns)
 		for range 5 {
-			if got := s.check(t.Context(), &x509.Certificate{DNSNames: []string{"*.example.org"}}, from+":1"); got != "" {
+			if got, err := s.check(t.Context(), &x509.Certificate{DNSNames: []string{"*.example.org"}}, from+":1"); got != "" || err != nil {
 				t.Error(got)
 			}
 		}

@@ -8,6 +8,7 @@
 package peertls
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -24,6 +25,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
@@ -43,6 +45,8 @@ type Config struct {
 	CipherSuites               []string
 	MinVersion, MaxVersion     string // as etcd spells them: TLS1.2
 	EtcdMinor                  int    // 3.N of the etcd that will run; 0: unknown
+	// Resolver looks up the names and addresses of clients. If it is nil, each Checker has its own.
+	Resolver *dial.Resolver
 }
 
 // Unchecked reports that no certificate is checked.
@@ -64,7 +68,7 @@ type Checker struct {
 func (t Config) Load() (*Checker, error) {
 	m := &Checker{
 		tls: t, requireClientCert: t.ClientCertAuth || t.CAFile != "", unchecked: t.Unchecked(),
-		sourceChecker: newSourceChecker(net.DefaultResolver),
+		sourceChecker: newSourceChecker(cmp.Or(t.Resolver, new(dial.Resolver))),
 	}
 	info, err := t.info()
 	if err != nil {
@@ -262,8 +266,6 @@ const (
 	// HandshakeTimeout is how long two agents may take to complete a TLS handshake. That goes on after the end of a
 	// round: otherwise, agents that are too slow for a round would never get further.
 	HandshakeTimeout = 20 * time.Second
-	// sourceLookupTimeout limits the lookups for one client: the answer must be sent in time.
-	sourceLookupTimeout = 1500 * time.Millisecond
 	// acceptedSourceTTL and refusedSourceTTL are how long the result for a client's address is kept: agents
 	// call many times a second.
 	acceptedSourceTTL, refusedSourceTTL = 5 * time.Second, time.Second

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -18,7 +19,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// RoundTime is how long unreachable peers can delay a restart.
+// RoundTime is how long unreachable peers can delay a restart. A peer that accepts the connection also
+// gets the time that its distance needs. Lookups get no more time, because a restart needs no DNS.
 const RoundTime = 350 * time.Millisecond
 
 // Round is the result of asking the peers once.
@@ -128,7 +130,7 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 	if err != nil {
 		return nil, []exit.Message{FailureWarning("cannot ask the peers", err)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
 		peer int
@@ -139,6 +141,8 @@ func (n Node) askEtcds(ctx context.Context, d verdict.Disk, finder *peerset.Find
 	for i, p := range peers {
 		peers[i].AnswerPending = true
 		go func() {
+			ctx, stop := dial.WithTimeoutIncludingLookups(ctx, limit)
+			defer stop()
 			got := answer{peer: i}
 			got.err = panics.Catch(func() error {
 				got.EtcdAnswer = ask(ctx, p.URLs, barrier.Question{Cluster: d.Cluster, Member: d.Member, OwnURL: p.Own})
