@@ -3,6 +3,7 @@ package etcdclient
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -72,16 +73,26 @@ func (h Health) Problem() string {
 func CheckHealth(ctx context.Context, c HealthAsker, members []Member) []Health {
 	all := make([]Health, len(members))
 	reads := make([]func() error, len(members))
+	finish := func(i int) {
+		if wait := reads[i]; wait != nil {
+			reads[i] = nil
+			all[i] = afterRead(ctx, c, all[i], wait())
+		}
+	}
 	for i, m := range members {
+		for earlier := range i {
+			// Members may share a URL. Asking for this one would then close the connection of that read.
+			if slices.Contains(EndpointsOf(m), all[earlier].Status.Endpoint) {
+				finish(earlier)
+			}
+		}
 		all[i] = askStatus(ctx, c, m)
 		if all[i].needsRead() {
 			reads[i] = c.StartRead(ctx, all[i].Status)
 		}
 	}
-	for i, wait := range reads {
-		if wait != nil {
-			all[i] = afterRead(ctx, c, all[i], wait())
-		}
+	for i := range members {
+		finish(i)
 	}
 	return all
 }

@@ -29,6 +29,7 @@ type scriptedVoter struct {
 	id           uint64
 	leader, term atomic.Uint64
 	requests     atomic.Int32 // those that need a quorum
+	statuses     atomic.Int32
 	// serve answers a request that needs a quorum. n counts them from 1.
 	serve    func(ctx context.Context, n int32) error
 	listener *bufconn.Listener
@@ -50,7 +51,9 @@ func answersAfter(d time.Duration) func(context.Context, int32) error {
 func (v *scriptedVoter) answer(ctx context.Context) error { return v.serve(ctx, v.requests.Add(1)) }
 
 func (v *scriptedVoter) Status(context.Context, *etcdserverpb.StatusRequest) (*etcdserverpb.StatusResponse, error) {
-	return &etcdserverpb.StatusResponse{Header: &etcdserverpb.ResponseHeader{MemberId: v.id}, Leader: v.leader.Load(), RaftTerm: v.term.Load()}, nil
+	v.statuses.Add(1)
+	header := &etcdserverpb.ResponseHeader{MemberId: v.id}
+	return &etcdserverpb.StatusResponse{Header: header, Leader: v.leader.Load(), RaftTerm: v.term.Load()}, nil
 }
 
 func (v *scriptedVoter) Range(ctx context.Context, r *etcdserverpb.RangeRequest) (*etcdserverpb.RangeResponse, error) {
@@ -208,16 +211,36 @@ func TestExpiredTimeoutProvesNoStuckVoter(t *testing.T) {
 	})
 }
 
-// Members that all advertise one URL close each other's connection, while its read is still waiting.
-func TestHealthBehindALoadBalancer(t *testing.T) {
+func TestHealthOfMembersThatShareAURL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newScriptedCluster(t, 2)
-		c.voters[0].serve = hangs
-		c.voters[1].serve = answersAfter(time.Second)
-		c.members[1].ClientURLs = []string{c.endpoints[0], c.endpoints[1]}
+		c.voters[0].serve = answersAfter(time.Second)
+		c.voters[1].serve = hangs
+		c.members[1].ClientURLs = c.endpoints
 		all := CheckHealth(t.Context(), c.open(t, Access{}), c.members)
-		if !all[0].Stuck || !all[1].Healthy() {
-			t.Errorf("the problems are %q and %q, want a stuck voter and a healthy one", all[0].Problem(), all[1].Problem())
+		if !all[0].Healthy() || !all[1].Stuck {
+			t.Errorf("the problems are %q and %q, want a healthy voter and a stuck one", all[0].Problem(), all[1].Problem())
+		}
+		// Behind a load balancer, a second attempt may not reach the same member.
+		if got := c.voters[0].statuses.Load(); got != 2 {
+			t.Errorf("the first voter got %d status requests, want one for each member", got)
+		}
+	})
+}
+
+// A new connection may need a slow lookup, which must not count against the time of the read.
+func TestLostConnectionMakesNoVoterStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newScriptedCluster(t, 1)
+		client := c.open(t, Access{})
+		status, err := client.StatusOf(t.Context(), c.members[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = client.single[status.Endpoint].Close()
+		err = client.StartRead(t.Context(), status)()
+		if h := afterRead(t.Context(), client, Health{Member: c.members[0], Status: status}, err); ReasonOf(err) != Unreachable || !h.Healthy() {
+			t.Errorf("the read ended with %v and the problem is %q, want a closed connection and no problem", err, h.Problem())
 		}
 	})
 }
