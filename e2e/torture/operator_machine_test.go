@@ -53,11 +53,12 @@ type machine struct {
 	etcdList
 	firstStart  *etcdList // replaces the list and the state until etcd has answered
 	replace     bool
-	stock       bool   // etcd starts without the prefix
-	bare        bool   // the prefix has no settings
-	defaultWait bool   // --replace-after has its default, even with replace
-	dataDir     string // where the test sees it
-	clockOffset int64  // the seconds that its processes see added to this computer's uptime
+	stock       bool      // etcd starts without the prefix
+	bare        bool      // the prefix has no settings
+	defaultWait bool      // --replace-after has its default, even with replace
+	disk        *lab.Disk // nil for a ramfs
+	dataDir     string    // where the test sees it
+	clockOffset int64     // the seconds that its processes see added to this computer's uptime
 
 	proc       *lab.Proc // nil if the machine is off, or has been refused
 	runs       []*lab.Proc
@@ -95,7 +96,12 @@ func (m *machine) files() (files []string) {
 
 func (s *site) newMachine() *machine {
 	m := &machine{Host: s.Host(fmt.Sprint("m", len(s.machines)+1))}
-	m.dataDir = filepath.Join(m.Ramfs("disk"), "data")
+	if s.ext4 {
+		m.disk = m.Disk("disk")
+		m.dataDir = filepath.Join(m.disk.Dir, "data")
+	} else {
+		m.dataDir = filepath.Join(m.Ramfs("disk"), "data")
+	}
 	s.machines = append(s.machines, m)
 	s.t.Cleanup(m.disconnect)
 	s.setUptime(m, longUptime)

@@ -51,6 +51,7 @@ type site struct {
 	state     string // the initial-cluster-state of all nodes; if empty, each keeps that of its first start
 	replace   bool   // whether the nodes have --if-running=replace
 	restore   bool   // whether the nodes have --restore-snapshot, from the first snapshot on
+	ext4      bool   // whether the disks can hang; otherwise they are a ramfs, which is faster
 	etcdExtra string // more lines of etcd.yaml
 	location  string // of the snapshots
 
@@ -110,6 +111,7 @@ func TestTortureHistories(t *testing.T) {
 		for _, what := range []string{
 			"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored",
 			"late mounts", "new machine first", "old machine first", "failed join", "without settings",
+			"hung disk", "small MTU", "stuck voter removed", "removal refused",
 		} {
 			if seen[what] == 0 {
 				t.Errorf("the run shows too little: no history had %q", what)
@@ -123,7 +125,7 @@ func newSite(t *testing.T, seed uint64) *site {
 	s := &site{Lab: lab.New(t), t: t, rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), seen: map[string]int{}}
 	s.location = t.TempDir() + "/"
 	s.OmitLogs = true
-	s.Require("unshare", "umount")
+	s.Require("unshare", "umount", "fsfreeze", "iptables")
 	s.version = pick(s, lab.Versions())
 	s.style = pick(s, []listStyle{neverUpdated, asJoined, onlySelf})
 	s.state = pick(s, []string{"new", "new", "existing", ""})
@@ -133,6 +135,7 @@ func newSite(t *testing.T, seed uint64) *site {
 	strict := s.chance(4)
 	snapshotCount := pick(s, []int{20, 10000})
 	s.etcdExtra = fmt.Sprintf("strict-reconfig-check: %t\nsnapshot-count: %d\n", strict, snapshotCount)
+	s.ext4 = s.chance(2)
 	s.note("etcd %s, lists: %s, state: %q, replace: %t, restore: %t, strict-reconfig-check: %t, snapshot-count: %d",
 		s.version, s.style, s.state, s.replace, s.restore, strict, snapshotCount)
 	return s
@@ -163,6 +166,8 @@ func (s *site) tasks() []task {
 		{"takeover", 3, len(s.retired) > 0, s.takeOver},
 		{"takeover", 9, listed, s.takeOver},
 		{"commands", 2 + len(s.second.machines), true, s.dailyCommands},
+		{"hung disk", 6, s.ext4 && len(s.members) > 2, s.hangDisk},
+		{"small MTU", 2, len(s.members) > 2, s.dropLargePackets},
 		{"snapshot", 2, s.restore, s.save},
 		{"disaster", 2, s.saved != nil, s.disaster},
 	}
