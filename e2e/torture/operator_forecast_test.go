@@ -35,14 +35,19 @@ func (f *forecast) warns(risk string) bool { return slices.Contains(f.Risks, ris
 // database, which etcd commits with a delay, or before it computes a hash.
 func (s *site) commitAndKill(members ...*machine) {
 	for _, m := range except(members, s.down()...) {
-		s.await(m.Name+" commits its database", func() bool {
-			return s.request(m, requestLimit, func(ctx context.Context, conn *grpc.ClientConn) error {
-				_, err := pb.NewMaintenanceClient(conn).Hash(ctx, &pb.HashRequest{})
-				return err
-			}) == nil
-		})
+		s.commitDatabase(m)
 	}
 	s.kill(members...)
+}
+
+// commitDatabase makes a member write all that it has applied to its database.
+func (s *site) commitDatabase(m *machine) {
+	s.await(m.Name+" commits its database", func() bool {
+		return s.request(m, requestLimit, func(ctx context.Context, conn *grpc.ClientConn) error {
+			_, err := pb.NewMaintenanceClient(conn).Hash(ctx, &pb.HashRequest{})
+			return err
+		}) == nil
+	})
 }
 
 // forecast asks etcdinit what would happen to a member that is off and still has its data.

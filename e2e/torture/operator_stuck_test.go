@@ -32,6 +32,10 @@ func (s *site) hangDisk() {
 	leads := s.chance(2)
 	v := &stuckVoter{machine: s.voterToFail(leads)}
 	idle := s.chance(3)
+	if !s.chance(4) { // If a commit hangs, newer releases of etcd do not even report their status.
+		s.awaitServing(v.machine)
+		s.commitDatabase(v.machine)
+	}
 	s.note("the disk of %s hangs; leader: %t, idle: %t", v.Name, leads, idle)
 	v.repair = v.disk.Hang()
 	defer v.repair()
@@ -74,13 +78,14 @@ func (s *site) voterToFail(leads bool) *machine {
 	return m
 }
 
-// leaveBehind writes large values until the voter has missed one.
+// leaveBehind writes two large values. The voter may apply the first one while it waits for its disk.
 func (s *site) leaveBehind(v *stuckVoter) {
-	s.await(v.Name+" misses a write", func() bool {
-		v.missed = s.writeLarge(except(s.members, v.machine)[0])
-		status := s.status(v.machine)
-		return status != nil && status.GetHeader().GetRevision() < v.missed
-	})
+	at := except(s.members, v.machine)[0]
+	s.awaitQuorum(at)
+	v.missed = s.awaitQuorum(at)
+	if s.status(v.machine).GetHeader().GetRevision() >= v.missed {
+		s.fail("%s has applied revision %d despite its fault", v.Name, v.missed)
+	}
 }
 
 // writeLarge returns the revision of a large write, or 0 if it was not acknowledged.
@@ -162,6 +167,11 @@ func (s *site) removeBeside(v *stuckVoter, m, at *machine) {
 	m.leaving = false
 }
 
-func (s *site) awaitQuorum(at *machine) {
-	s.await("a write without the stuck voter", func() bool { return s.writeLarge(at) != 0 })
+// awaitQuorum waits until a large write is acknowledged, and returns its revision.
+func (s *site) awaitQuorum(at *machine) (revision int64) {
+	s.await("a write without the stuck voter", func() bool {
+		revision = s.writeLarge(at)
+		return revision != 0
+	})
+	return revision
 }
