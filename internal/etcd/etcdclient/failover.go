@@ -20,7 +20,9 @@ const (
 // withFailover returns the first result of a request that does no harm if it is repeated. A stuck member
 // accepts a request and never answers, so the request is sent again after each pause. gRPC takes the
 // connected endpoints in turn. The earlier attempts continue, because the whole cluster may be slow.
-func withFailover[T any](ctx context.Context, endpoints []string, pause time.Duration, request func(context.Context) (T, error)) (T, error) {
+func withFailover[T any](
+	ctx context.Context, endpoints []string, pause time.Duration, request func(context.Context) (T, error),
+) (T, error) {
 	if len(endpoints) < 2 {
 		return request(ctx)
 	}

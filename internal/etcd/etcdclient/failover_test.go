@@ -25,8 +25,11 @@ func repeatableRequests() map[string]func(*testing.T, *scriptedCluster) error {
 		},
 		"login": func(t *testing.T, c *scriptedCluster) error {
 			t.Helper()
-			c.open(t, Access{User: Root, Password: "secret"})
-			return nil
+			client, err := Open(c.endpoints, Access{User: Root, Password: "secret", Dial: c.dial})
+			if err != nil {
+				return err
+			}
+			return client.Close()
 		},
 	}
 }

@@ -220,7 +220,7 @@ func TestSource(t *testing.T) {
 		{"unknown who is corrupt", alarm(etcdclient.Corrupt, 0), "CORRUPT alarm"},
 		{"no quorum", func(w *world) { w.a.status.Leader, w.b.err, w.c.err = 0, down, down }, "it has no leader"},
 		{"only a member without a leader has all keys", func(w *world) { w.c.status.Leader, w.c.status.Revision = 0, 71 }, "at revision 70"},
-		{"only a stuck member", func(w *world) { w.a.readErr, w.b.err, w.c.err = etcdclient.ErrStuck, down, down }, "answers no linearizable read"},
+		{"only a stuck member", func(w *world) { w.a.readErr, w.b.err, w.c.err = etcdclient.ErrStuck, down, down }, "no linearizable read"},
 		{"no answer", func(w *world) { w.a.err = down }, "cannot ask"},
 	} {
 		inBubble(t, tt.name, func(t *testing.T, w *world) {

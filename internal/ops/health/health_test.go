@@ -146,6 +146,7 @@ func TestReport(t *testing.T) {
 		{"separate cluster", []change{down, displacedBy("http://c:2380")}, OtherCluster, differ, "started a separate cluster bad", remove},
 		{"address reused", []change{down, displacedBy("http://x:2380")}, OtherCluster, differ, remove, "separate"},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
+		{"a hung commit blocks its status", []change{down, connected}, Unreachable, differ, "its disk hangs", "start etcd"},
 		{"only the peer port answers", []change{down, peerCert(1000 * time.Hour)}, Unreachable, differ, "see its log", "start etcd"},
 		{"rolled back", []change{down, logEnds(9)}, Unreachable, differ, "the log ends at entry 9", "start etcd"},
 		{"complete log", []change{down, logEnds(60)}, Unreachable, differ, "start etcd", "the log ends"},

@@ -77,7 +77,7 @@ func TestRemovalNeedsHealthyVoters(t *testing.T) {
 		{"it runs elsewhere", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[clustertest.LearnerID] = 0 }, StillAnswers},
 		{"another voter is silent", func(_ *testNode, f *clustertest.Fake) { f.Unreachable[2] = 1 << 20 }, VoterUnreachable},
 		{"another voter is stuck", func(_ *testNode, f *clustertest.Fake) { f.Stuck = []types.ID{2} }, VoterStuck},
-		{"another voter catches up", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 1 }) }, GracePeriod},
+		{"a voter catches up", func(_ *testNode, f *clustertest.Fake) { f.Set(2, func(s *etcdclient.Status) { s.Applied = 1 }) }, GracePeriod},
 		{"an alarm", func(_ *testNode, f *clustertest.Fake) {
 			f.Set(1, func(s *etcdclient.Status) { s.Errors = []string{"alarm:CORRUPT"} })
 		}, VoterAlarm},
