@@ -116,7 +116,7 @@ func (v *versionCheck) checkFlags() {
 			v.warnf("--%s is a flag of etcd 3.%d. It works with etcd %s only if it was backported", name, k.flagSince, v.Version)
 		default:
 			lacked := invalidf("etcd %s has no flag --%s", v.Version, name)
-			lacked.Hints = VersionHints(v.Version.String(), v.launch.VersionTyped)
+			lacked.Hints = VersionHints(v.String(), v.launch.VersionTyped)
 			severity := Fatal
 			if becomesKey {
 				severity = Misleading
@@ -143,7 +143,7 @@ func (v *versionCheck) checkValues() {
 			v.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		case v.refuses(flag, s.value):
 			refused := invalidf("%s: etcd %s does not start with the value %q", s.place, v.Version, s.value)
-			refused.Hints = VersionHints(v.Version.String(), v.launch.VersionTyped)
+			refused.Hints = VersionHints(v.String(), v.launch.VersionTyped)
 			v.Objections.Add(Fatal, refused)
 		}
 		// Only 3.6 has both spellings. Every other release exits on the flag that it lacks.

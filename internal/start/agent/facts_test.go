@@ -14,7 +14,7 @@ func TestFacts(t *testing.T) {
 	nodes[1].start(t).sees("m3")
 	e := nodes[0].refusedAtTimeout(t, exit.Disagree, "peers-disagree", "m3: unreachable")
 	if e.Facts == nil {
-		t.Fatalf("no facts: %v", e)
+		t.Fatalf("no facts: %s", e.Msg)
 	}
 	f := e.Facts
 	if f.Rule != string(decision.RulePendingWait) || f.DataDir != nodes[0].data || f.Self.Name != "m1" ||

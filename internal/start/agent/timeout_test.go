@@ -12,7 +12,7 @@ import (
 
 // wantAtTimeout checks the refusal with which a run ends when its time is up, and returns it. On a busy
 // machine the run may not have seen its peers by then, so it is repeated with more time.
-func wantAtTimeout(t *testing.T, run func(timeout time.Duration) error, status exit.Status, reason string, words ...string) *exit.Error {
+func wantAtTimeout(t *testing.T, run func(timeout time.Duration) error, status exit.Status, reason string, words ...string) exit.Error {
 	t.Helper()
 	for timeout := 4 * time.Second; ; timeout *= 2 {
 		err := run(timeout)
@@ -20,13 +20,13 @@ func wantAtTimeout(t *testing.T, run func(timeout time.Duration) error, status e
 		lacks := func(word string) bool { return !strings.Contains(err.Error()+strings.Join(e.Commands, "\n"), word) }
 		if e == nil || (string(e.Reason) == reason && !slices.ContainsFunc(words, lacks)) || 2*timeout > labTime {
 			clustertest.WantRefusal(t, err, status, reason, words...)
-			return e
+			return *e
 		}
 	}
 }
 
 // refusedAtTimeout is wantAtTimeout for a start of this node.
-func (n *node) refusedAtTimeout(t *testing.T, status exit.Status, reason string, words ...string) *exit.Error {
+func (n *node) refusedAtTimeout(t *testing.T, status exit.Status, reason string, words ...string) exit.Error {
 	t.Helper()
 	return wantAtTimeout(t, func(timeout time.Duration) error {
 		_, err := n.start(t, limit(timeout)).end()
