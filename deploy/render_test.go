@@ -705,7 +705,7 @@ func TestChartNotes(t *testing.T) {
 	}
 	if text := notes("members=3"); strings.Contains(text, "WARNING") || !strings.Contains(text,
 		"Exit status 42 means") || !strings.Contains(text, "test etcd") {
-		t.Error(text)
+		t.Errorf("want notes with status 42 and the test command, and no warning; got:\n%s", text)
 	}
 	for set, want := range map[string]string{
 		"members=3": `kubectl -n etcd logs etcd-0 -c etcdinit\n`,
@@ -716,36 +716,36 @@ func TestChartNotes(t *testing.T) {
 		}
 	}
 	if text := notes("etcdinit.replaceAfter=1m"); !strings.Contains(text, "WARNING: etcdinit.replaceAfter has no effect") {
-		t.Error(text)
+		t.Errorf("want a warning that replaceAfter has no effect, got:\n%s", text)
 	}
 	if text := notes("etcdinit.replaceAfter=1m,backup.restore=true,backup.existingClaim=b"); strings.Contains(text, "has no effect") {
-		t.Error(text)
+		t.Errorf("want no warning about replaceAfter with a restore, got:\n%s", text)
 	}
 	if text := notes("etcdinit.image.tag=v1.0.0"); !strings.Contains(text, "Set etcdinit.image.tag="+imageTag(t)) {
-		t.Error(text)
+		t.Errorf("want a note with the chart's image tag, got:\n%s", text)
 	}
 	for _, tag := range []string{"v99.0.0", "main"} {
 		if text := notes("etcdinit.image.tag=" + tag); strings.Contains(text, "WARNING") {
-			t.Error(text)
+			t.Errorf("want no warning for this tag, got:\n%s", text)
 		}
 	}
 	if text := notes("etcdinit.ifRunning=join,image.tag=v3.5.18"); !strings.Contains(text, "a learner counts as ready") {
-		t.Error(text)
+		t.Errorf("want a note that a learner counts as ready, got:\n%s", text)
 	}
 	if text := notes("config.quota-backend-bytes=8Gi,config.of-a-later-etcd=1"); !strings.Contains(text,
 		"(8589934592) is above resources.limits.memory") || !strings.Contains(text, "WARNING: config.of-a-later-etcd") {
-		t.Error(text)
+		t.Errorf("want warnings about the quota and the unknown setting, got:\n%s", text)
 	}
 	if text := notes("members=4"); !strings.Contains(text, "WARNING: 4 members survive no more failures than 3") {
-		t.Error(text)
+		t.Errorf("want a warning about four members, got:\n%s", text)
 	}
 	if text := notes("etcdinit.ifRunning=replace,etcdinit.replaceAfter=1h"); strings.Contains(text, "status 42") || !strings.Contains(text,
 		"replaced automatically, after 1h in which") {
-		t.Error(text)
+		t.Errorf("want a note on the replacement after 1h, and none on status 42; got:\n%s", text)
 	}
 	if text := notes("members=1,tls.enabled=true,tls.existingSecret=mine"); strings.Contains(text, "WARNING") || !strings.Contains(text,
 		"the CA of the Secret mine") {
-		t.Error(text)
+		t.Errorf("want a note on the Secret's CA and no warning, got:\n%s", text)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestAuthEnable(t *testing.T) {
 			c.boot(version)
 			for _, run := range runs {
 				if run.Wait(time.Minute) != 0 {
-					t.Fatal(run.Log())
+					t.Fatalf("want status 0 of this run:\n%s", run.Log())
 				}
 			}
 			h := c.hosts[0]

@@ -38,7 +38,7 @@ func TestMembersRemove(t *testing.T) {
 			}
 			var report struct{ Members []row }
 			if res := run("members", "--size=5", "-o", "json"); json.Unmarshal([]byte(res.Stdout), &report) != nil {
-				t.Fatal(output(res))
+				t.Fatalf("want a JSON report, got:\n%s", output(res))
 			}
 			at := slices.IndexFunc(report.Members, func(m row) bool { return m.Role == "leader" })
 			if at < 0 {

@@ -77,7 +77,7 @@ func (c *stuckCluster) wantOnlyM1Unwell() {
 		Members []row
 	}
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil {
-		c.t.Fatal(output(r))
+		c.t.Fatalf("want a JSON report, got:\n%s", output(r))
 	}
 	if want := (row{"unwell", "voter"}); report.Healthy != 2 || report.Members[0] != want {
 		c.t.Errorf("got %+v, want 2 healthy voters and m1 as %+v", report, want)

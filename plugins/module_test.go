@@ -37,7 +37,7 @@ func TestGoExampleOfThePage(t *testing.T) {
 	build.Dir = module
 	build.Env = append(os.Environ(), "GOPROXY=off", "GOSUMDB=off")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the example does not build: %v: %s", err, out)
 	}
 	plugin := filepath.Join(module, "members")
 	plugintest.Test(t, plugin, plugintest.Options{Size: 2, Parameters: map[string]string{"file": hosts}})

@@ -207,7 +207,7 @@ func TestServe(t *testing.T) {
 		slow := Info{Name: "x", Version: "1", TTL: 90 * time.Second}
 		if serve(t.Context(), strings.NewReader(ask), &out, slow,
 			peers(nil, nil)) != 0 || out.String() != `{"version":1,"peers":[],"ttl":90}`+"\n" {
-			t.Error(out.String())
+			t.Errorf("got %q, want status 0 and no peers with a ttl of 90", out.String())
 		}
 	})
 	t.Run("required parameters", func(t *testing.T) {

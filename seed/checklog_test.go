@@ -353,7 +353,7 @@ func TestRebuildable(t *testing.T) {
 	}
 	writeSteps(t, spec.DataDir, snapshotRecord(15))
 	if st := mustInspect(t, spec); st.Rebuildable {
-		t.Error(st.Reason)
+		t.Errorf("got Rebuildable (%s), want data that etcd cannot rebuild", st.Reason)
 	}
 }
 

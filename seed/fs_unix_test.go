@@ -213,7 +213,7 @@ func TestOwnerOfDisk(t *testing.T) {
 		}
 	}
 	if status, stderr := as(t, helper{Spec: spec, Umask: 0o777, Do: stepPrepare}, nil); status != 0 {
-		t.Fatal(stderr)
+		t.Fatalf("got status %d, want 0: %s", status, stderr)
 	}
 	d := mustInspect(t, spec).DiskID
 	for path, mode := range map[string]os.FileMode{
@@ -223,7 +223,7 @@ func TestOwnerOfDisk(t *testing.T) {
 	}
 	roster := rosterOf(t, spec, d, "a")
 	if status, stderr := as(t, helper{Spec: spec, Umask: 0o777, Do: stepBorn, Roster: roster}, nil); status != 0 {
-		t.Fatal(stderr)
+		t.Fatalf("got status %d, want 0: %s", status, stderr)
 	}
 	mark := markOf(mustPlan(t, spec).Born(roster, true))
 	own(mark, 0o600)

@@ -135,7 +135,7 @@ func TestNilLogger(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := seed.Stage(t.Context(), trio(open, "m1"), source([]byte("no snapshot")), nil); kindOf(err) != seed.Invalid {
-		t.Error(err)
+		t.Errorf("got %v, want an error of the kind Invalid", err)
 	}
 	if _, err := seed.Settle(dir(), "", nil); err == nil {
 		t.Error("nothing was settled")

@@ -249,7 +249,7 @@ func TestStageRefuses(t *testing.T) {
 		s.SHA256 = strings.Repeat("ab", 32)
 		_, err := seed.Stage(t.Context(), trio(t.TempDir(), "m1"), s, nop)
 		if kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), s.SHA256) {
-			t.Error(err)
+			t.Errorf("got %v, want an Invalid error with the checksum %s", err, s.SHA256)
 		}
 	})
 	t.Run("unchecked", func(t *testing.T) {
@@ -319,7 +319,7 @@ func TestStageRefuses(t *testing.T) {
 	t.Run("no empty directory", func(t *testing.T) {
 		p := mustApply(t, trio(t.TempDir(), "m1"))
 		if _, err := seed.Stage(t.Context(), trio(p.DataDir, "m1"), source(data), nop); kindOf(err) != seed.Changed {
-			t.Error(err)
+			t.Errorf("got %v, want an error of the kind Changed", err)
 		}
 	})
 }
@@ -416,7 +416,7 @@ func TestStageAgain(t *testing.T) {
 	}
 	list := staged()
 	if len(list) != 1 {
-		t.Fatal(list)
+		t.Fatalf("got the staged snapshots %v, want one", list)
 	}
 	if removed, err := seed.Clean(spec.DataDir, ""); err != nil || len(removed) > 0 {
 		t.Errorf("cleaned %v, %v", removed, err)
@@ -487,7 +487,7 @@ func TestRestoringDigest(t *testing.T) {
 	}
 	slices.Sort(digests)
 	if len(slices.Compact(digests)) != 4 {
-		t.Error(digests)
+		t.Errorf("got the digests %v, want four different ones", digests)
 	}
 	if _, err := plain.Restoring(staged, math.MaxInt64); kindOf(err) != seed.Invalid || !strings.Contains(err.Error(), "cannot be raised") {
 		t.Errorf("more revisions than there are: %v", err)
@@ -525,7 +525,7 @@ func TestReadSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := seed.ReadSnapshot(t.Context(), path, false, nil); kindOf(err) != seed.Invalid {
-		t.Error(err)
+		t.Errorf("got %v, want an error of the kind Invalid", err)
 	}
 }
 

@@ -124,6 +124,6 @@ func TestRemovalIgnoresOtherFiles(t *testing.T) {
 		files[unit[2]] = read(t, "../"+unit[1])
 	}
 	if out := preremove(t, files, "remove"); out != "" {
-		t.Error(out)
+		t.Errorf("the script printed %q, want nothing", out)
 	}
 }

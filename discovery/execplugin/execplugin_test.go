@@ -320,7 +320,7 @@ func TestCancelBehindAnother(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := p.Discover(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("got %v, want DeadlineExceeded", err)
 	}
 	select {
 	case <-first:

@@ -62,7 +62,7 @@ func TestEtcdEnforcesTLSSettingsOfTheFile(t *testing.T) {
 				n := s.newNode(t)
 				args := append(n.arguments(true), "--heartbeat-interval=10", "--election-timeout=50") // The client port waits for a leader.
 				if written := n.runInit(t, r.version, append(args, tt.args...), nil); written.status != 0 {
-					t.Fatal(written)
+					t.Fatalf("want status 0 of init, got %v", written)
 				}
 				started, log := r.start(t, n, []string{"--config-file=" + configOut}, nil, func() {
 					for _, c := range tt.callers {
@@ -72,7 +72,7 @@ func TestEtcdEnforcesTLSSettingsOfTheFile(t *testing.T) {
 					}
 				})
 				if started == nil {
-					t.Fatal(tail(log))
+					t.Fatalf("etcd has not started:\n%s", tail(log))
 				}
 			})
 		}

@@ -63,7 +63,7 @@ func TestDefragOfAFullClusterWithoutAVoter(t *testing.T) {
 		err = put()
 	}
 	if !errors.Is(err, etcdclient.ErrNoSpace) {
-		t.Fatal(err)
+		t.Fatalf("got %v, want ErrNoSpace", err)
 	}
 	members[2].stop()
 

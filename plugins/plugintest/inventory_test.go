@@ -62,7 +62,7 @@ func TestInventoryLayouts(t *testing.T) {
 			}
 			response, err := plugins.ReadResponse(request, result.Stdout, result.Status)
 			if err != nil {
-				t.Fatalf("%v: %s", err, result.Stdout)
+				t.Fatalf("ReadResponse refuses the output: %v: %s", err, result.Stdout)
 			}
 			var got []string
 			for _, p := range response.Peers {

@@ -59,6 +59,6 @@ func TestFailedLoginNamesItsAddress(t *testing.T) {
 	defer cancel()
 	_, err := OpenContext(ctx, []string{"http://" + l.Addr().String()}, Access{User: Root, Password: "secret"})
 	if ReasonOf(err) != Unreachable || !strings.Contains(err.Error(), "log in as root at http://"+l.Addr().String()+": no answer in time") {
-		t.Error(err)
+		t.Errorf("got %v, want an unreachable login that names its address", err)
 	}
 }

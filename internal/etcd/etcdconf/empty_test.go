@@ -24,7 +24,7 @@ func TestEmptySections(t *testing.T) {
 	} {
 		c, _, err := load(t, static+section, nil)
 		if err != nil {
-			t.Errorf("%s: %v", section, err)
+			t.Errorf("%s: got %v, want no error", section, err)
 			continue
 		}
 		if len(c.Warnings) > 0 || c.Unmanaged() != "" || c.PeerTLS.Enabled() || c.ClientTLS.Enabled() {

@@ -126,7 +126,7 @@ func (c *realCluster) fill(key func() string) {
 		err = c.put(key())
 	}
 	if !errors.Is(err, etcdclient.ErrNoSpace) {
-		c.t.Fatal(err)
+		c.t.Fatalf("got %v, want ErrNoSpace", err)
 	}
 	for _, e := range c.servers {
 		for len(e.Server.Alarms()) == 0 {

@@ -310,7 +310,7 @@ func TestTimeoutReportsWhyItWaited(t *testing.T) {
 	f.Set(clustertest.LearnerID, func(s *etcdclient.Status) { s.Applied = 8000 })
 	_, err := run(t.Context(), t, f, 2*time.Second, func(o *Options) { o.Connect = (&hanging{f, 1}).connect })
 	if m := exit.Describe(err); !strings.HasSuffix(m.Msg, "it has applied entry 8000 of 9000") {
-		t.Error(m.Text())
+		t.Errorf("want a first line with the applied entries, got:\n%s", m.Text())
 	}
 }
 
@@ -323,7 +323,7 @@ func TestWaitIsShownDuringFirstRequest(t *testing.T) {
 		o.Connect, o.OnWait = (&hanging{f, 0}).connect, func(progress.Wait) { cancel(shown) }
 	})
 	if !errors.Is(err, shown) {
-		t.Error(err)
+		t.Errorf("got %v, want %v", err, shown)
 	}
 }
 

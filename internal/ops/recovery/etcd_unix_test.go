@@ -61,7 +61,7 @@ func TestEtcdFails(t *testing.T) {
 			}
 			clustertest.WantRefusal(t, err, tt.status, tt.reason, tt.says)
 			if strings.Contains(err.Error(), aside) != tt.damage {
-				t.Error(err)
+				t.Errorf("got %v; want a mention of %q: %t", err, aside, tt.damage)
 			}
 		})
 	}
@@ -71,7 +71,7 @@ func TestEtcdFails(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(signal)
 		if err := (&recovery{dataDir: t.TempDir()}).explained(ctx, &earlyError{}); !errors.Is(err, signal) {
-			t.Error(err)
+			t.Errorf("got %v, want %v", err, signal)
 		}
 	})
 	t.Run("its port is taken", func(t *testing.T) {

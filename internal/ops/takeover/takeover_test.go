@@ -260,6 +260,6 @@ func TestSurvivorDenies(t *testing.T) {
 	_, _, err := cfg.Ask(t.Context(), &Preconditions{})
 	clustertest.WantRefusal(t, err, exit.Config, "access", "client certificate of the user root")
 	if strings.Contains(err.Error(), "PASSWORD") {
-		t.Error(err)
+		t.Errorf("got %v, want no mention of the password's variable", err)
 	}
 }

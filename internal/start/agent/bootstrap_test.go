@@ -306,7 +306,7 @@ func TestTwoDisksOfOneMember(t *testing.T) {
 	}
 	second.stop(exit.SignalError{Signal: os.Interrupt})
 	if _, err := second.end(); exit.Of(err) != exit.Interrupted {
-		t.Error(err)
+		t.Errorf("got %v, want the status Interrupted", err)
 	}
 	l.view("m3", "m1", nodes[0].ip)
 	allOK(t, list)

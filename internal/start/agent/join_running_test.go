@@ -340,7 +340,7 @@ func TestRosterWithLostDisk(t *testing.T) {
 		"etcdinit withdraw")
 	third.stop(interrupt())
 	if _, err := third.end(); exit.Of(err) != exit.Interrupted {
-		t.Error(err)
+		t.Errorf("got %v, want the status Interrupted", err)
 	}
 	// If one of the disks does not answer, nothing is proven.
 	nodes[0].refusedAtTimeout(t, exit.Disagree, "peers-disagree", "m2, m3: unreachable")
@@ -433,7 +433,7 @@ func TestWithdraw(t *testing.T) {
 		}
 		stop(interrupt())
 		if err := <-done; exit.Of(err) != exit.Interrupted {
-			t.Error(err)
+			t.Errorf("got %v, want the status Interrupted", err)
 		}
 	})
 	t.Run("the directory changes", func(t *testing.T) {

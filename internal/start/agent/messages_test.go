@@ -199,16 +199,16 @@ func TestMessagesWithoutMoreFacts(t *testing.T) {
 		}
 	}
 	if got := a.facts().LeftOnDisk(); got != "nothing was written" {
-		t.Error(got)
+		t.Errorf("LeftOnDisk = %q, want that nothing was written", got)
 	}
 	a.seeded = true
 	if got := a.facts().LeftOnDisk(); !strings.Contains(got, "is complete") {
-		t.Error(got)
+		t.Errorf("LeftOnDisk = %q, want that the seed is complete", got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := a.stoppedWaitError(ctx); !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 	a.reportState(&seed.State{Ignored: []string{"/d/x.tmp"}, Foreign: []string{"/d/y", "/d/lost+found"}, RecordProblem: "it cannot be read"})
 	if !slices.Equal(a.warnings, []string{"it cannot be read"}) {

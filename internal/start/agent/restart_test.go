@@ -186,7 +186,7 @@ func TestRecordsOfData(t *testing.T) {
 		res := n.start(t).ok()
 		wantWarning(t, res, "two peers have one name")
 		if !strings.Contains(res.Message, "DNS not used") {
-			t.Error(res.Message)
+			t.Errorf("got %q, want a mention that DNS was not used", res.Message)
 		}
 	})
 	t.Run("silent name servers", func(t *testing.T) {
@@ -199,7 +199,7 @@ func TestRecordsOfData(t *testing.T) {
 			}
 		}).ok()
 		if !strings.Contains(res.Message, "DNS not used") {
-			t.Error(res.Message)
+			t.Errorf("got %q, want a mention that DNS was not used", res.Message)
 		}
 	})
 	t.Run("a source that cannot be opened", func(t *testing.T) {

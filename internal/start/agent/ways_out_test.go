@@ -110,7 +110,7 @@ func TestLeftOutIsNotLost(t *testing.T) {
 	_, err := nodes[2].start(t).end()
 	clustertest.WantRefusal(t, err, exit.Unsafe, "cluster-runs", "was bootstrapped without m3")
 	if strings.Contains(err.Error(), "lost") {
-		t.Error(err)
+		t.Errorf("got %v, want no mention of a lost disk", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestOnlyLooking(t *testing.T) {
 	}
 	time.Sleep(300 * time.Millisecond)
 	if c := r.last().Cause; strings.Contains(c, "calls this node") {
-		t.Error(c)
+		t.Errorf("got %q, want no claim that a peer connects here", c)
 	}
 }
 

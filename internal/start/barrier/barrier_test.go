@@ -838,7 +838,7 @@ func TestNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := statuses(b.Round(t.Context())); got != "waiting, waiting" {
-		t.Error(got)
+		t.Errorf("got the statuses %q, want two waiting peers", got)
 	}
 	closeIt(t, b)
 }
@@ -1014,6 +1014,6 @@ func TestProxyIsNotUsed(t *testing.T) {
 	a := startAt(t, urls, 0, peertls.Config{})
 	startAt(t, urls, 1, peertls.Config{})
 	if got := statuses(a.Round(t.Context())); got != "waiting" {
-		t.Error(got)
+		t.Errorf("got the status %q, want waiting", got)
 	}
 }

@@ -85,7 +85,7 @@ func TestAutoTLS(t *testing.T) {
 	a := startAt(t, urls, 0, peertls.Config{Auto: true})
 	startAt(t, urls, 1, peertls.Config{Auto: true})
 	if got := statuses(a.Round(t.Context())); got != "waiting" {
-		t.Error(got)
+		t.Errorf("got the status %q, want waiting", got)
 	}
 }
 

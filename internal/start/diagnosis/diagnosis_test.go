@@ -255,7 +255,7 @@ func TestStartable(t *testing.T) {
 			err := CheckStartable(&tt.in)
 			if tt.reason == "" {
 				if err != nil || CheckIntact(&tt.in) != nil {
-					t.Fatal(err)
+					t.Fatalf("got %v and CheckIntact = %v, want no errors", err, CheckIntact(&tt.in))
 				}
 				return
 			}

@@ -44,7 +44,7 @@ func TestReplacementUnderAlarm(t *testing.T) {
 	out := decision.Outcome{Rule: decision.RuleOthersUnhealthy, Status: exit.Disagree}
 	for _, text := range []string{f.Wait(out).Cause, exit.Describe(f.Refusal(out)).Text()} {
 		if !strings.Contains(text, "NOSPACE alarm") || !strings.Contains(text, "defrag --compact") || strings.Contains(text, "memberID") {
-			t.Error(text)
+			t.Errorf("got %q, want the NOSPACE alarm and defrag --compact, without etcd's memberID", text)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestRefusalAfterRemoval(t *testing.T) {
 	f.Join.Replaced, f.Join.OthersLost = 0xabc, []etcdclient.Member{{Name: "c"}}
 	text := f.Refusal(decision.Outcome{Rule: decision.RuleRetryable, Status: exit.Disagree}).Error()
 	if !strings.Contains(text, "member abc") || !strings.Contains(text, "start c with --if-running=replace") {
-		t.Error(text)
+		t.Errorf("got %q, want the removed member abc and a hint to replace c", text)
 	}
 }
 

@@ -104,7 +104,7 @@ func TestSources(t *testing.T) {
 		s := newSourceChecker(dns)
 		for range 5 {
 			if got, err := s.check(t.Context(), &x509.Certificate{DNSNames: []string{"*.example.org"}}, from+":1"); got != "" || err != nil {
-				t.Error(got)
+				t.Errorf("got %q, %v; want no finding", got, err)
 			}
 		}
 		if n := dns.asked.Load(); n != 1 {

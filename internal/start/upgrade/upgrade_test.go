@@ -103,6 +103,6 @@ func TestPatchWarning(t *testing.T) {
 
 func TestPatchWarningNamesTheTarget(t *testing.T) {
 	if m, _ := PatchWarning("3.7.3", "etcd-2", "3.6.10"); !strings.Contains(m.Text(), "3.7.4 or later") {
-		t.Error(m.Text())
+		t.Errorf("got %q, want the target 3.7.4 or later", m.Text())
 	}
 }
