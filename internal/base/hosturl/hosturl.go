@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -221,4 +222,9 @@ func CheckHost(host string) error {
 		}
 	}
 	return nil
+}
+
+// OnlyLoopback reports whether there are URLs, and only this host can reach them.
+func OnlyLoopback(urls []string) bool {
+	return len(urls) > 0 && !slices.ContainsFunc(urls, func(u string) bool { return !Loopback(Host(u)) })
 }

@@ -173,7 +173,9 @@ func otherToken(f *Facts, _ decision.Outcome) *exit.Error {
 // address where discovery has its name. running includes the stored member if it answers at its stored URL.
 func (f *Facts) ForeignData(c seed.Comparison, plan *seed.Plan, addressStored bool, running []barrier.PeerView) error {
 	s := f.State
-	if s.PackageDefault {
+	// The owner of a package's cluster may have changed its client URL, and then PackageDefault is not set.
+	aloneOnLocalhost := len(s.Members) == 1 && s.Record == nil && hosturl.OnlyLoopback(c.StoredSelf.PeerURLs)
+	if s.PackageDefault || (aloneOnLocalhost && len(plan.Members) > 1) {
 		return f.packageDefault(len(plan.Members))
 	}
 	seen := evidence{Facts: f, peers: running, stored: c.StoredSelf, wanted: c.Wanted}

@@ -362,6 +362,12 @@ func diskSituations() []situation {
 		}}
 	}
 	return []situation{
+		{"a package's cluster with another client URL", func(f *Facts) error {
+			stored := seed.Member{Name: "a", PeerURLs: []string{"http://localhost:2380"}, ClientURLs: []string{"http://192.0.2.1:2379"}}
+			f.State.Self = &stored
+			f.State.Members = []seed.Member{stored}
+			return foreign("", stored).refusal(f)
+		}},
 		{"an unconfirmed removal", func(f *Facts) error {
 			f.State.Self = &f.Plan.Self
 			b := barrier.EtcdAnswer{ProbeResult: barrier.ProbeResult{URL: "http://b:2380"}}

@@ -63,7 +63,7 @@ func (n Node) conflict(c seed.Comparison, l Lookup, running []barrier.PeerView) 
 	if len(running) == 0 && n.allURLsChanged(l.Plan) {
 		f.Mismatch = n.allMoved(c, l.Found.Peers)
 	}
-	if onlyLoopback(c.StoredSelf.PeerURLs) { // No record can name such a member, so the conflict is final.
+	if hosturl.OnlyLoopback(c.StoredSelf.PeerURLs) { // No record can name such a member, so the conflict is final.
 		return f
 	}
 	cause := "discovery names " + c.Wanted.Name + " for this address, but the data belongs to " + c.StoredSelf.Name
@@ -116,11 +116,6 @@ func (n Node) dnsMayResolve(c seed.Comparison, found peerset.Set) bool {
 	}
 	_, notAnAddress := netip.ParseAddr(self.Host)
 	return self.TTL > 0 || (notAnAddress != nil && found.Addr.IsValid())
-}
-
-// onlyLoopback reports whether there are URLs, and only this host can reach them.
-func onlyLoopback(urls []string) bool {
-	return len(urls) > 0 && !anyHost(urls, func(host string) bool { return !hosturl.Loopback(host) })
 }
 
 // allURLsChanged reports whether discovery has this member under its stored name, and none of the stored URLs.

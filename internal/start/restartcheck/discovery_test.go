@@ -131,11 +131,11 @@ func TestCompare(t *testing.T) {
 		},
 		{
 			name: "a cluster of one at localhost", stored: peers("m1=localhost"), found: trio,
-			want: want{other, exit.Foreign, "foreign-data", ""},
+			want: want{other, exit.Foreign, "package-default", ""},
 		},
 		{
 			name: "a cluster of one at a loopback address", stored: peers("default=[::1]"), found: trio,
-			want: want{other, exit.Foreign, "foreign-data", ""},
+			want: want{other, exit.Foreign, "package-default", ""},
 		},
 		{
 			name: "a cluster of one among three nodes", stored: peers("m1"), found: moved,
