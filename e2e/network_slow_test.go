@@ -18,10 +18,9 @@ import (
 )
 
 // slowLimit is how long a step may take on a slow network. Its own time is a fraction of that.
-const slowLimit = 4 * time.Minute
+const slowLimit = 8 * time.Minute
 
-// slowCluster has three members with TLS. Their peer certificates have no address, so each connection
-// costs its listener lookups. Their etcds start behind the prefix.
+// slowCluster has three members with TLS, whose etcds start behind the prefix.
 type slowCluster struct {
 	*cluster
 	procs map[*lab.Host]*lab.Proc
@@ -34,6 +33,12 @@ func newSlowCluster(t *testing.T) *slowCluster {
 	c := &slowCluster{cluster: newCluster(t, shape{size: 3, tls: true, family: "4"}), procs: make(map[*lab.Host]*lab.Proc)}
 	c.began = time.Now()
 	c.flags = []string{"--size=3"}
+	return c
+}
+
+// omitAddresses issues peer certificates that have only a name. Each connection then costs its listener
+// lookups, in etcd too.
+func (c *slowCluster) omitAddresses() {
 	ca := c.PKI(c.hosts, c.zone)
 	clients, peers, _ := strings.Cut(c.Config(), "peer-transport-security")
 	for _, h := range c.hosts {
@@ -42,7 +47,6 @@ func newSlowCluster(t *testing.T) *slowCluster {
 		h.Write("pki/peer.key", key)
 		h.Write("etcd.yaml", clients+"peer-transport-security"+strings.ReplaceAll(peers, "member.", "peer."))
 	}
-	return c
 }
 
 // useList replaces the SRV records of a host's configuration by etcd's own list of these members.
@@ -85,7 +89,12 @@ func (c *slowCluster) bootAll() {
 		c.exec(h)
 	}
 	c.awaitVoters(c.hosts...)
-	c.hosts[0].Put("key", "written before")
+	c.Eventually("a write", slowLimit, func() error { // etcd's own lookups may cost it the leader
+		if r := c.hosts[0].TryEtcdctl("put", "key", "written before"); r.Status != 0 {
+			return errors.New(r.Stderr)
+		}
+		return nil
+	})
 	for _, h := range c.hosts {
 		if blame := regexp.MustCompile("firewall|skip-client-san").FindString(c.procs[h].Log()); blame != "" {
 			c.t.Errorf("%s logs %q, want no hint for a fault that the network does not have", h.Name, blame)
@@ -112,7 +121,7 @@ func (c *slowCluster) wantWhole() {
 	c.t.Helper()
 	last := c.hosts[2]
 	c.awaitVoters(c.hosts...)
-	if got := last.Get("key"); got != "written before" {
+	if got := last.Etcdctl("get", "key", "--consistency=s", "--print-value-only"); !strings.Contains(got, "written before") {
 		c.t.Errorf("%s reads %q, want the value from before", last.Name, got)
 	}
 	out := last.MustRun(etcdinit, append([]string{"members", "--config-file", "etcd.yaml"}, c.flags...)...)
@@ -142,6 +151,26 @@ func TestLifeWithDeadNameServer(t *testing.T) {
 	c := newSlowCluster(t)
 	c.deadFirstNameServer()
 	c.life()
+}
+
+// The barrier must look up each caller, as etcd will.
+func TestSourceCheckWithDeadNameServer(t *testing.T) {
+	t.Parallel()
+	c := newSlowCluster(t)
+	c.omitAddresses()
+	c.deadFirstNameServer()
+	c.bootAll()
+}
+
+// The running etcds take 15 s to admit each connection, which is longer than a round or a status.
+func TestReplaceWithSlowSourceChecks(t *testing.T) {
+	t.Parallel()
+	c := newSlowCluster(t)
+	c.omitAddresses()
+	c.deadFirstNameServer()
+	c.bootAll()
+	c.loseDisk(c.hosts[2], "2s")
+	c.awaitVoters(c.hosts[2])
 }
 
 func TestLifeWithDroppedAAAA(t *testing.T) {

@@ -216,9 +216,10 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 	go func() {
 		began := time.Now()
 		resolved <- panics.Try(addresses)
-		wait := clientTime
-		if took := time.Since(began); took < clientTime {
-			wait -= took
+		wait := clientTime - time.Since(began)
+		deadline, limited := ctx.Deadline()
+		if wait < 0 && (!limited || time.Until(deadline) > clientTime) { // a restart has no time for that
+			wait = clientTime
 		}
 		_ = sleep.For(soon, wait) // an error means that the answer has arrived
 		cancel()

@@ -35,7 +35,7 @@ Without a configuration or endpoints, it reads /etc/etcd/etcd.yaml and
 
 Exit statuses: 0 no problem; 20 the credentials are refused; 34 there is a problem,
 or discovery or the cluster cannot be asked; 40 the endpoints lead to a wrong cluster.`,
-		flags:       o.clusterFlags(30 * time.Second),
+		flags:       o.clusterFlags(time.Minute),
 		run:         func(c *cli.Context) error { return a.runMembers(c, &o) },
 		subcommands: []command{a.removeCommand()},
 

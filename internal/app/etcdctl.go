@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/ops/locate"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -99,7 +100,7 @@ func (a *app) useEtcdctlSRV(ctx context.Context, cfg *clusterConfig, o *discover
 	records := locate.ClientSRV{
 		Domain: a.lookupEnv(etcdctlSRV), Suffix: a.lookupEnv(etcdctlSRVName), OnlyTLS: !anyScheme, Servers: peers.DNSServers,
 	}
-	ctx, cancel := context.WithTimeout(ctx, locate.BriefLimit(cfg.timeout))
+	ctx, cancel := sleep.WithTimeout(ctx, cfg.timeout/2) // as for discovery; the resolver has limits of its own
 	defer cancel()
 	defer a.progress.ShowIfSlow(ctx, "the SRV records of "+etcdctlSRV)()
 	endpoints, err := records.Lookup(ctx)

@@ -19,7 +19,8 @@ const (
 // a Resolver makes the request wait does not count. A host that accepts the connection also gets the
 // time that its distance needs, so a dead host or a frozen one nearby gets no more than d.
 //
-// The context's deadline is the present one, and may move.
+// The context's deadline is the present one. It may move, and has passed during a long lookup. A child
+// with a later deadline of its own gets none, as with any context, and ends with this one.
 func WithTimeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return newLimit(parent, d, false)
 }
@@ -126,17 +127,19 @@ func (l *limit) postpone(deadline time.Time) {
 	l.timer.Reset(time.Until(l.deadline))
 }
 
-// pause stops the limit's clock until resume is called.
-func (l *limit) pause() (resume func()) {
+// pause stops the limit's clock until resume is called. The credit is limited, because the process itself
+// may have been stopped.
+func (l *limit) pause(atMost time.Duration) (resume func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lookups++
-	left := time.Until(l.deadline)
+	began := time.Now()
+	deadline := l.deadline
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.lookups--
-		l.postpone(time.Now().Add(left))
+		l.postpone(deadline.Add(min(time.Since(began), atMost)))
 	}
 }
 
@@ -151,7 +154,7 @@ func limitsOf(ctx context.Context) (limits []*limit) {
 // Pause stops the clocks of all limits that this package has added to a context. They go on when resume
 // is called, or after the given time. It is for lookups that no Resolver makes, such as those of a server.
 func Pause(ctx context.Context, atMost time.Duration) (resume func()) {
-	resumeAll := sync.OnceFunc(pauseAll(limitsOf(ctx)))
+	resumeAll := sync.OnceFunc(pauseAll(limitsOf(ctx), atMost))
 	timer := time.AfterFunc(atMost, resumeAll)
 	return func() {
 		timer.Stop()
@@ -161,13 +164,13 @@ func Pause(ctx context.Context, atMost time.Duration) (resume func()) {
 
 // pauseForLookup stops the clocks of the limits that exclude lookups, until resume is called.
 func pauseForLookup(ctx context.Context) (resume func()) {
-	return pauseAll(slices.DeleteFunc(limitsOf(ctx), func(l *limit) bool { return l.includesLookups }))
+	return pauseAll(slices.DeleteFunc(limitsOf(ctx), func(l *limit) bool { return l.includesLookups }), LookupTime)
 }
 
-func pauseAll(limits []*limit) (resume func()) {
+func pauseAll(limits []*limit, atMost time.Duration) (resume func()) {
 	resumers := make([]func(), len(limits))
 	for i, l := range limits {
-		resumers[i] = l.pause()
+		resumers[i] = l.pause(atMost)
 	}
 	return func() {
 		for _, resumeOne := range resumers {

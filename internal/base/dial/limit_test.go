@@ -66,6 +66,21 @@ func TestLimit(t *testing.T) {
 	}
 }
 
+// A process that was stopped during a pause must not take all that time for a slow server.
+func TestPauseIsCreditedWithinItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		before, _ := ctx.Deadline()
+		resume := limitsOf(ctx)[0].pause(time.Minute)
+		time.Sleep(time.Hour)
+		resume()
+		if after, _ := ctx.Deadline(); after.Sub(before) != time.Minute {
+			t.Errorf("the deadline has moved by %v, want a minute", after.Sub(before))
+		}
+	})
+}
+
 // A signal or --timeout ends a request also during a lookup, and keeps its cause.
 func TestLimitEndsWithItsParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -32,7 +32,7 @@ import (
 const (
 	// CallTime limits one request. Without a quorum, etcd itself reports a timeout after 7 s.
 	CallTime = 8 * time.Second
-	// DialTime limits a connection attempt and a status request, apart from lookups and distance.
+	// DialTime limits a connection attempt and a status request. Their lookups and the distance add to it.
 	DialTime = 2 * time.Second
 	// pingTime and pongTime detect a member that hangs in the middle of a long stream, which
 	// has no deadline. etcd accepts a ping every five seconds.

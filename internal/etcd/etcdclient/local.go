@@ -44,7 +44,7 @@ func (a Access) LocalMembers(ctx context.Context, endpoint string) (List, error)
 		return List{}, err
 	}
 	defer c.Close()
-	ctx, cancel := dial.WithTimeout(ctx, DialTime)
+	ctx, cancel := context.WithTimeout(ctx, DialTime+dial.MaxDistanceTime) // gRPC's own dial extends no limit
 	defer cancel()
 	list, err := c.LocalList(ctx)
 	if !NeedsUser(err) {

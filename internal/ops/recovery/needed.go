@@ -181,8 +181,6 @@ func knownVoters(ctx context.Context, node agent.Node, state *seed.State) (plan 
 	}
 	finder := peerset.Finder{Options: node.Discovery, Etcd: node.Etcd, Log: node.Log}
 	if provider, err := finder.Open(); err == nil { // Run reports a failure of discovery
-		ctx, cancel := context.WithTimeout(ctx, peerset.QuickTime)
-		defer cancel()
 		peers, _ := finder.CurrentPeers(ctx, provider, false)
 		for i, p := range peers {
 			plan.Members = append(plan.Members, barrier.Member{ID: types.ID(i + 1).String(), Name: p.Name, PeerURLs: p.PeerURLs})

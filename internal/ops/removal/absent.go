@@ -7,16 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/dial"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
 
-const (
-	// lookupTime limits one round of lookups.
-	lookupTime = 10 * time.Second
-	// refreshTime is how long a DNS cache gets to replace an expired answer.
-	refreshTime = time.Second
-)
+// refreshTime is how long a DNS cache gets to replace an expired answer.
+const refreshTime = time.Second
 
 // NoCluster reports whether DNS denies both the name of a cluster's service and the hosts of all its
 // endpoints. A failed lookup proves nothing. The names count as fully qualified.
@@ -37,16 +34,25 @@ func NoCluster(ctx context.Context, resolver *net.Resolver, service string, endp
 
 // allDenied reports whether DNS answers that none of the names exists.
 func allDenied(ctx context.Context, resolver *net.Resolver, names []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, dial.LookupTime)
 	defer cancel()
+	denied := make(chan bool, len(names))
 	for _, name := range names {
-		if name == "" || hosturl.IsIP(name) {
-			return false
-		}
-		_, err := resolver.LookupNetIP(ctx, "ip", strings.TrimSuffix(name, ".")+".")
-		if failure, ok := errors.AsType[*net.DNSError](err); !ok || !failure.IsNotFound {
+		go func() { denied <- isDenied(ctx, resolver, name) }()
+	}
+	for range names {
+		if !<-denied {
 			return false
 		}
 	}
 	return true
+}
+
+func isDenied(ctx context.Context, resolver *net.Resolver, name string) bool {
+	if name == "" || hosturl.IsIP(name) {
+		return false
+	}
+	_, err := resolver.LookupNetIP(ctx, "ip", strings.TrimSuffix(name, ".")+".")
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && failure.IsNotFound
 }

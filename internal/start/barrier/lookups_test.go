@@ -134,8 +134,8 @@ func TestRaftRequestIsRecordedAndHeld(t *testing.T) {
 	if status, took := call(); status != http.StatusNotFound || took < raftHoldTime {
 		t.Errorf("got status %d after %v, want 404 after %v or more", status, took, raftHoldTime)
 	}
-	if proofs := len(b.Callers("a1", "c1")); proofs != 1 {
-		t.Errorf("after the lookup, got %d proofs, want 1", proofs)
+	if proofs := b.Callers("a1", "c1"); len(proofs) != 1 || proofs[0].Interval == 0 {
+		t.Errorf("after the lookup, got the proofs %+v, want one with the time between its requests", proofs)
 	}
 }
 

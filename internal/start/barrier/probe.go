@@ -41,6 +41,9 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 		if granted, _ := ctx.Deadline(); time.Now().After(planned) {
 			s.extension = min(granted.Sub(planned), time.Since(planned))
 		}
+		if s.Kind == Agent { // It never takes long over a certificate, so this process may have been stopped.
+			s.extension = min(s.extension, dial.MaxDistanceTime)
+		}
 		switch {
 		case s.Cause == CauseTimeout:
 			s.Detail = "no answer within " + plan.RoundTime().String()
@@ -61,6 +64,9 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 		wg.Go(func() { r.Peers[i] = ask(m) })
 	}
 	wg.Wait()
+	if slowChecksAlternate(r.Peers) {
+		p.reset()
+	}
 	selfWait := p.selfWait
 	if slices.ContainsFunc(r.Peers, func(s ProbeResult) bool { return s.Kind == Etcd }) {
 		selfWait = max(selfWait, selfWaitLong)
@@ -79,6 +85,15 @@ func (p *prober) round(ctx context.Context, plan Plan, c announcement, last *Pro
 	}
 	p.missedSelf = r.Self.Cause == CauseNotAwaited
 	return r
+}
+
+// slowChecksAlternate reports whether the round has waited for one etcd's check of a new connection, while
+// the connection to another slow one was idle. etcd closes an idle connection after five seconds, so every
+// later round would wait for one of the two, unless both are dialled again together.
+func slowChecksAlternate(results []ProbeResult) bool {
+	waited := slices.ContainsFunc(results, func(s ProbeResult) bool { return s.slowCheck && s.extension > 0 })
+	idled := slices.ContainsFunc(results, func(s ProbeResult) bool { return s.slowCheck && s.reused })
+	return waited && idled
 }
 
 // askMember asks at the member's peer URLs, in their order, until one answers.
@@ -131,9 +146,12 @@ func (p *prober) askURL(ctx context.Context, id, raw string, c announcement, max
 		header.Set(announcementHeader, c.String())
 	}
 	session := p.begin(u, header, maxAge)
+	kept := session.conn
 	s.identify(ctx, session)
 	s.Addr = session.addr
-	reusable := s.Kind == Agent || (s.Kind == Etcd && session.isSlow())
+	s.reused = kept != nil && session.conn == kept
+	s.slowCheck = s.Kind == Etcd && session.isSlow()
+	reusable := s.Kind == Agent || s.slowCheck
 	if maxAge > 0 && (reusable || s.Cause == CauseTimeout) { // after a timeout, only a running handshake is left
 		session.keep()
 	} else {

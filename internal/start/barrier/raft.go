@@ -24,6 +24,8 @@ type Caller struct {
 	PeerURLs []string
 	// At is the time of its last request, since boot.
 	At time.Duration
+	// Interval is the longest time between two of its requests so far.
+	Interval time.Duration
 	// Unverified is set if a trusted CA has signed its certificate, but the lookups for its source address
 	// have not ended. Such a request may prevent a bootstrap, and proves nothing else.
 	Unverified bool
@@ -85,6 +87,9 @@ func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
 	}
 	if !known && len(b.raftClients) >= maxRaftClients {
 		return
+	}
+	if known {
+		c.Interval = max(last.Interval, c.At-last.At)
 	}
 	b.raftClients[key] = c
 	if !known || last.Unverified != unverified {

@@ -36,6 +36,8 @@ type ProbeResult struct {
 
 	proposalKey string        // of an Agent's proposal: each incoming request compares all peers, so it is computed only once
 	extension   time.Duration // see View.Extension
+	slowCheck   bool          // an etcd took long to admit the connection
+	reused      bool          // an earlier round has opened the connection
 }
 
 // Round is one round of probes: a probe result of every other member, and of this agent's own URL.

@@ -22,6 +22,11 @@ const (
 	// ListenAloneTime is how long a list of one listens for a running cluster. It also covers the
 	// first retransmission of a connection attempt that was dropped while the host was down.
 	ListenAloneTime = time.Second
+	// askTime limits a request to a caller.
+	askTime = barrier.RoundTime / 2
+	// slowAskTime is how long those requests must take for their answers to be reused. They follow a
+	// round, so each repetition would make that round too old to act on.
+	slowAskTime = askTime + askTime/4
 	// lookupTime is how long the members need to look up this node if their first name server is down.
 	lookupTime = 5 * time.Second
 )
@@ -42,6 +47,9 @@ type History struct {
 	Connected []barrier.Caller
 	Answers   []barrier.EtcdAnswer // the last answers of the callers outside the plan
 	Awaited   bool                 // the members of a running cluster have had AloneTime to connect
+
+	asked      int       // how many callers the last Ask has asked
+	validUntil time.Time // until when its answers are reused, if no other caller appears
 }
 
 // Ask adds the barrier's callers, and asks each etcd outside the plan for its members. The members of the
@@ -54,16 +62,26 @@ func (h *History) Ask(ctx context.Context, b *barrier.Barrier, plan *seed.Plan) 
 		h.Connected = append(slices.DeleteFunc(h.Connected, same), c)
 	}
 	outside := h.Outside(plan)
-	ctx, cancel := dial.WithTimeout(ctx, barrier.RoundTime/2)
-	defer cancel()
+	if len(outside) == h.asked && time.Now().Before(h.validUntil) {
+		return
+	}
+	began := time.Now()
 	answers := make([]barrier.EtcdAnswer, len(outside))
 	var wg sync.WaitGroup
 	for i, c := range outside {
 		if !hosturl.Share(c.PeerURLs, plan.Self.PeerURLs) { // Two members may both advertise localhost.
-			wg.Go(func() { answers[i] = b.AskEtcd(ctx, c.PeerURLs, barrier.Question{}) })
+			wg.Go(func() {
+				ctx, cancel := dial.WithTimeout(ctx, askTime)
+				defer cancel()
+				answers[i] = b.AskEtcd(ctx, c.PeerURLs, barrier.Question{})
+			})
 		}
 	}
 	wg.Wait()
+	h.asked = len(outside)
+	if time.Since(began) > slowAskTime {
+		h.validUntil = time.Now().Add(barrier.CallInterval)
+	}
 	h.Answers = slices.DeleteFunc(answers, func(answer barrier.EtcdAnswer) bool { return answer.Kind != barrier.Etcd })
 }
 

@@ -57,24 +57,20 @@ func (t *Tracker) proveURL(ctx context.Context) {
 	localhost := false
 	for _, v := range voters {
 		for _, c := range t.Callers {
-			if c.From == v.ID.String() && now-c.At < recentContact {
+			if c.From == v.ID.String() && isRecent(c, now) {
 				t.Connected++
-				localhost = localhost || onlyLoopback(c.PeerURLs)
+				localhost = localhost || hosturl.OnlyLoopback(c.PeerURLs)
 			}
 		}
 	}
 	// Loopback URLs are right if this node has one too, because the cluster is then on one host.
-	t.Running.MembersOnLocalhost = localhost && !onlyLoopback(n.Plan.Self.PeerURLs[:1])
+	t.Running.MembersOnLocalhost = localhost && !hosturl.OnlyLoopback(n.Plan.Self.PeerURLs[:1])
 	quorumConnects := t.Connected >= etcdclient.Quorum(len(voters))
 	t.Running.QuorumConnected = quorumConnects && t.leaderConnects(ctx)
 	if t.Running.QuorumConnected {
 		t.Listening = now
 	}
 	t.Running.ConnectTimedOut = now-t.Listening >= ConnectTimeout
-}
-
-func onlyLoopback(urls []string) bool {
-	return len(urls) > 0 && !slices.ContainsFunc(urls, func(u string) bool { return !hosturl.Loopback(hosturl.Host(u)) })
 }
 
 // leaderConnects reports whether the leader is among the callers, or is not known. Only the leader

@@ -149,7 +149,12 @@ func (t *Tracker) connectedVoter(ctx context.Context, id types.ID) (voter etcdcl
 // calledBy reports whether a member has recently sent one of the requests. With an empty from,
 // any member counts.
 func calledBy(callers []barrier.Caller, from string, now time.Duration) bool {
-	return slices.ContainsFunc(callers, func(c barrier.Caller) bool { return (from == "" || c.From == from) && now-c.At < recentContact })
+	return slices.ContainsFunc(callers, func(c barrier.Caller) bool { return (from == "" || c.From == from) && isRecent(c, now) })
+}
+
+// isRecent reports whether a member still connects to this node at its usual pace.
+func isRecent(c barrier.Caller, now time.Duration) bool {
+	return now-c.At < min(c.Interval+recentContact, barrier.CallInterval)
 }
 
 // DeadUnknown returns the members that discovery lacks and that do not run anywhere. It returns

@@ -3,6 +3,7 @@ package join
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 )
@@ -27,5 +28,25 @@ func TestUnreachableVoterIsAskedOnceInAPoll(t *testing.T) {
 	a.poll(t)
 	if asked := failures - f.Unreachable[1]; asked != 2 {
 		t.Errorf("%d requests in two polls", asked)
+	}
+}
+
+func TestIsRecent(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	for _, tt := range []struct {
+		name          string
+		interval, age time.Duration
+		want          bool
+	}{
+		{"a quick caller", s / 10, 4 * s, true},
+		{"a quick caller that has stopped", s / 10, 6 * s, false},
+		{"held requests after lookups of five seconds", 8 * s, 9 * s, true},
+		{"held requests after lookups of ten seconds", 13 * s, 14 * s, true},
+		{"a member that was down once", time.Hour, 16 * s, false},
+	} {
+		if got := isRecent(barrier.Caller{At: time.Minute, Interval: tt.interval}, time.Minute+tt.age); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
 	}
 }

@@ -26,8 +26,9 @@ const (
 	// ConnectTimeout is how long the members have to connect to a new learner. They usually do so
 	// within 60 ms, but the DNS cache of Kubernetes may deny the learner's name for 30 s.
 	ConnectTimeout = 40 * time.Second
-	// recentContact is how old a member's last request to this node may be.
-	recentContact = barrier.CallInterval
+	// recentContact is how long a member's next request to this node may be overdue. An etcd retries
+	// several times a second, unless its requests are held or its lookups are slow.
+	recentContact = 5 * time.Second
 	// goneTime is how long the member list must lack this disk's learner before that counts.
 	goneTime = time.Second
 	// discoveryLag is how long the member list may have members that discovery lacks, because a
