@@ -8,15 +8,14 @@ import (
 	"path/filepath"
 
 	"github.com/miekg/dns"
+
+	"github.com/etcdinit/etcdinit/internal/base/phrase"
 )
 
 // ResolvWithDefaults is Resolv with the timeouts of a real host: five seconds for each server, twice.
 func (h *Host) ResolvWithDefaults(servers ...netip.Addr) {
 	h.lab.t.Helper()
-	conf := ""
-	for _, server := range servers {
-		conf += "nameserver " + server.String() + "\n"
-	}
+	conf := phrase.List(servers, "", func(server netip.Addr) string { return "nameserver " + server.String() + "\n" })
 	h.lab.must(os.WriteFile(filepath.Join(h.etc, "resolv.conf"), []byte(conf), 0o644))
 }
 

@@ -340,7 +340,8 @@ func (c *Client) Touch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	_, err := withFailover(ctx, c.endpoints, writeFailover, func(ctx context.Context) (*clientv3.TxnResponse, error) {
-		return c.v3.Txn(ctx).Else(clientv3.OpPut("etcdinit", "")).Commit() // without a condition, Else never runs
+		// Without a condition, Else never runs. A put would still count for the quota, and could raise an alarm.
+		return c.v3.Txn(ctx).Else(clientv3.OpDelete("etcdinit")).Commit()
 	})
 	return failure(c.at("write an empty transaction"), err)
 }

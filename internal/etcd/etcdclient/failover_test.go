@@ -12,16 +12,16 @@ func repeatableRequests() map[string]func(*testing.T, *scriptedCluster) error {
 	return map[string]func(*testing.T, *scriptedCluster) error{
 		"list": func(t *testing.T, c *scriptedCluster) error {
 			t.Helper()
-			_, err := c.open(t, Access{}).List(t.Context())
+			_, err := c.open(t).List(t.Context())
 			return err
 		},
 		"permission": func(t *testing.T, c *scriptedCluster) error {
 			t.Helper()
-			return c.open(t, Access{}).MayChange(t.Context())
+			return c.open(t).MayChange(t.Context())
 		},
 		"empty entry": func(t *testing.T, c *scriptedCluster) error {
 			t.Helper()
-			return c.open(t, Access{}).Touch(t.Context())
+			return c.open(t).Touch(t.Context())
 		},
 		"login": func(t *testing.T, c *scriptedCluster) error {
 			t.Helper()

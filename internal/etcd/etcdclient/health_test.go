@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -63,7 +64,11 @@ func (v *scriptedVoter) Range(ctx context.Context, r *etcdserverpb.RangeRequest)
 	return &etcdserverpb.RangeResponse{}, v.answer(ctx)
 }
 
-func (v *scriptedVoter) Txn(ctx context.Context, _ *etcdserverpb.TxnRequest) (*etcdserverpb.TxnResponse, error) {
+func (v *scriptedVoter) Txn(ctx context.Context, r *etcdserverpb.TxnRequest) (*etcdserverpb.TxnResponse, error) {
+	isPut := func(op *etcdserverpb.RequestOp) bool { return op.GetRequestPut() != nil }
+	if slices.ContainsFunc(slices.Concat(r.GetSuccess(), r.GetFailure()), isPut) { // as a member above its quota does
+		return nil, rpctypes.ErrGRPCNoSpace
+	}
 	return &etcdserverpb.TxnResponse{}, v.answer(ctx)
 }
 
@@ -112,10 +117,9 @@ func (c *scriptedCluster) dial(ctx context.Context, _, addr string) (net.Conn, e
 	return c.voters[addr[0]-'a'].listener.DialContext(ctx)
 }
 
-func (c *scriptedCluster) open(t *testing.T, access Access) *Client {
+func (c *scriptedCluster) open(t *testing.T) *Client {
 	t.Helper()
-	access.Dial = c.dial
-	client, err := Open(c.endpoints, access)
+	client, err := Open(c.endpoints, Access{Dial: c.dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +174,7 @@ func TestCheckHealth(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newScriptedCluster(t, 1)
 				tt.arrange(c.voters[0])
-				h := CheckHealth(t.Context(), c.open(t, Access{}), c.members)[0]
+				h := CheckHealth(t.Context(), c.open(t), c.members)[0]
 				if h.Healthy() != (tt.problem == "") || !strings.Contains(h.Problem(), tt.problem) {
 					t.Errorf("the problem is %q, want %q", h.Problem(), tt.problem)
 				}
@@ -191,7 +195,7 @@ func TestStuckVotersDelayNoOther(t *testing.T) {
 		c.members[3].IsLearner = true
 		ctx, cancel := context.WithTimeout(t.Context(), ReadTime+time.Second)
 		defer cancel()
-		for i, h := range CheckHealth(ctx, c.open(t, Access{}), c.members) {
+		for i, h := range CheckHealth(ctx, c.open(t), c.members) {
 			if want := i < 2; h.Stuck != want || h.Err != nil {
 				t.Errorf("%s: stuck is %t with the error %v, want %t and none", h.Member.Name, h.Stuck, h.Err, want)
 			}
@@ -205,7 +209,7 @@ func TestExpiredTimeoutProvesNoStuckVoter(t *testing.T) {
 		c.voters[0].serve = answersAfter(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if h := CheckHealth(ctx, c.open(t, Access{}), c.members)[0]; h.Stuck || !errors.Is(h.Err, context.DeadlineExceeded) {
+		if h := CheckHealth(ctx, c.open(t), c.members)[0]; h.Stuck || !errors.Is(h.Err, context.DeadlineExceeded) {
 			t.Errorf("stuck is %t with the error %v, want only the timeout", h.Stuck, h.Err)
 		}
 	})
@@ -217,7 +221,7 @@ func TestHealthOfMembersThatShareAURL(t *testing.T) {
 		c.voters[0].serve = answersAfter(time.Second)
 		c.voters[1].serve = hangs
 		c.members[1].ClientURLs = c.endpoints
-		all := CheckHealth(t.Context(), c.open(t, Access{}), c.members)
+		all := CheckHealth(t.Context(), c.open(t), c.members)
 		if !all[0].Healthy() || !all[1].Stuck {
 			t.Errorf("the problems are %q and %q, want a healthy voter and a stuck one", all[0].Problem(), all[1].Problem())
 		}
@@ -232,7 +236,7 @@ func TestHealthOfMembersThatShareAURL(t *testing.T) {
 func TestLostConnectionMakesNoVoterStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newScriptedCluster(t, 1)
-		client := c.open(t, Access{})
+		client := c.open(t)
 		status, err := client.StatusOf(t.Context(), c.members[0])
 		if err != nil {
 			t.Fatal(err)
