@@ -73,6 +73,10 @@ func stuck(names string) change {
 	return observe(names, func(o *observation) { o.Stuck = true })
 }
 
+func follow(names string, leader types.ID) change {
+	return observe(names, func(o *observation) { o.Status.Leader = leader })
+}
+
 func leaderless(names string) change {
 	return observe(names, func(o *observation) { o.Status.Leader, o.Status.Errors = 0, []string{"no leader"} })
 }
@@ -146,6 +150,7 @@ func TestReport(t *testing.T) {
 		{"separate cluster", []change{down, displacedBy("http://c:2380")}, OtherCluster, differ, "started a separate cluster bad", remove},
 		{"address reused", []change{down, displacedBy("http://x:2380")}, OtherCluster, differ, remove, "separate"},
 		{"client port blocked", []change{down, connected}, Unreachable, differ, "firewall", "start etcd"},
+		{"a leader without a status", []change{down, follow("ab", 0xc)}, Unreachable, differ, "its disk hangs", "start etcd"},
 		{"a hung commit blocks its status", []change{down, connected}, Unreachable, differ, "its disk hangs", "start etcd"},
 		{"only the peer port answers", []change{down, peerCert(1000 * time.Hour)}, Unreachable, differ, "see its log", "start etcd"},
 		{"rolled back", []change{down, logEnds(9)}, Unreachable, differ, "the log ends at entry 9", "start etcd"},
