@@ -120,9 +120,9 @@ func TestSave(t *testing.T) {
 func TestSaveWithEtcdctlsEndpoints(t *testing.T) {
 	t.Parallel()
 	c := lone(t)
-	c.boot("3.7")
+	c.boot(lab.Newest)
 	h, other := c.hosts[0], c.Host("other")
-	other.Etcd("3.7", "--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", other.Endpoint())
+	other.Etcd(lab.Newest, "--listen-client-urls", "http://0.0.0.0:2379", "--advertise-client-urls", other.Endpoint())
 	c.Healthy(other)
 	h.Put("key", "value")
 	h.MustRun("mkdir", "backups")

@@ -153,7 +153,7 @@ func TestBackupEncrypted(t *testing.T) {
 
 // TestBackupWithAuthentication: only root may read a snapshot.
 func TestBackupWithAuthentication(t *testing.T) {
-	for _, version := range []string{"3.4", "3.7"} {
+	for _, version := range []string{"3.4", lab.Newest} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := lone(t)

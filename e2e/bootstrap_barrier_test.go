@@ -269,7 +269,7 @@ func TestReplacement(t *testing.T) {
 	n := 0
 	for _, way := range waysToRun() {
 		for _, tls := range []bool{false, true} {
-			version := []string{"3.5", "3.6", "3.7"}[n%3] // each way is tested with two of them
+			version := lab.Since("3.5")[n%3] // each way is tested with two of them
 			n++
 			t.Run(fmt.Sprintf("%s, TLS %t, %s", way.name, tls, version), func(t *testing.T) {
 				t.Parallel()
@@ -508,7 +508,7 @@ func (c *cluster) as(h *lab.Host, version, command string) *lab.Proc {
 func (c *cluster) path(version string) string {
 	dirs := []string{filepath.Dir(c.Tool("etcd-" + version + "/etcd"))}
 	if version == lab.Prerelease {
-		dirs = append(dirs, filepath.Dir(c.Tool("etcd-3.7/etcdctl")))
+		dirs = append(dirs, filepath.Dir(c.Tool(lab.NewestEtcd+"/etcdctl")))
 	}
 	dirs = append(dirs, filepath.Dir(etcdinit))
 	return "PATH=" + strings.Join(dirs, ":") + ":$PATH; "
@@ -542,7 +542,7 @@ func TestBarrierViews(t *testing.T) {
 			t.Fatalf("%s ended with %d: %s", c.hosts[i].Name, status, procs[i].Log())
 		}
 	}
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.works()
 }
 
@@ -746,7 +746,7 @@ func TestDiscoveryLargerThanCluster(t *testing.T) {
 // TestLiveEtcdSurvivesListener: etcds of the cluster run and call an agent's listener all the
 // time; none of them stops.
 func TestLiveEtcdSurvivesListener(t *testing.T) {
-	for _, version := range minors("3.4", "3.7") {
+	for _, version := range minors("3.4", lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := newBarrierCluster(t, shape{size: 3})

@@ -167,7 +167,7 @@ func TestClientRecordsGiveClientURLs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3})
 	c.CoreDNS(c.dns, c.Zone(c.hosts).SRV("_etcd-client", 2379, c.hosts...))
-	c.boot("3.7")
+	c.boot(lab.Newest)
 	c.works()
 }
 
@@ -184,7 +184,7 @@ func TestStaticPeersByAddress(t *testing.T) {
 		h.Write("etcd.yaml", strings.ReplaceAll(c.Config(), "discovery-srv: example.org\n", ""))
 		h.MustRun(etcdinit, c.initArgs("--discovery", "static:?"+strings.Join(source, "&"))...)
 	})
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.hosts[0].Put("key", "value")
 	c.SameHash(c.hosts...)
 	for i, m := range c.hosts[0].Members() {

@@ -98,7 +98,7 @@ func TestStartedOnPending(t *testing.T) {
 				killTree(p)
 			}
 		}},
-		{"the third is prepared", "3.7", prepared, (*cluster).twoCommit},
+		{"the third is prepared", lab.Newest, prepared, (*cluster).twoCommit},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -264,7 +264,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 			h.Wipe("data")
 		}
 		h.MustRun(etcdinit, c.barrierArgs()...)
-		c.start("3.7")
+		c.start(lab.Newest)
 		c.works()
 	})
 	t.Run("one of three, on one host", func(t *testing.T) {
@@ -278,7 +278,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 			}
 		}
 		id := c.clusterID()
-		c.start("3.7")
+		c.start(lab.Newest)
 		c.isCluster(id)
 	})
 	t.Run("one of three, on two hosts", func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 		c.share(c.hosts[0], twin)
 		second := twin.Start(etcdinit, c.barrierArgs("--self-name", "m1")...)
 		// If the second machine releases the seed, m1's init no longer answers: its etcd does.
-		c.meet("3.7")
+		c.meet(lab.Newest)
 		if status := second.Wait(20 * time.Second); status != 0 && status != 32 { // 32: m1's etcd already runs there
 			t.Fatalf("the second machine ended with %d: %s", status, second.Log())
 		}
@@ -304,7 +304,7 @@ func TestOneDirectoryTwice(t *testing.T) {
 		c.share(c.hosts[0], c.hosts[1])
 		var nodes []*node
 		for _, h := range c.hosts {
-			nodes = append(nodes, c.supervise(h, "3.7", 0, c.barrierArgs("--timeout", "8s")...))
+			nodes = append(nodes, c.supervise(h, lab.Newest, 0, c.barrierArgs("--timeout", "8s")...))
 		}
 		c.ended(nodes...)
 		for _, n := range nodes {

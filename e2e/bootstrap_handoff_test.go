@@ -113,7 +113,7 @@ func TestHandoffForms(t *testing.T) {
 		c := newCluster(t, shape{size: 3})
 		c.CoreDNS(c.dns, c.zone)
 		c.Each(c.hosts, func(h *lab.Host) {
-			withEnvFile(c, h, "3.7", false)
+			withEnvFile(c, h, lab.Newest, false)
 		})
 		c.Healthy(c.hosts...)
 		c.works()
@@ -124,7 +124,7 @@ func TestHandoffForms(t *testing.T) {
 		c.CoreDNS(c.dns, c.zone)
 		c.Each(c.hosts, func(h *lab.Host) {
 			h.Start(etcdinit, "exec", "--config-file", "etcd.yaml", "--size", "3",
-				"--listen-self", "--", c.Tool("etcd-3.7"), "--config-file", "etcd.yaml")
+				"--listen-self", "--", c.Tool(lab.NewestEtcd), "--config-file", "etcd.yaml")
 		})
 		c.Healthy(c.hosts...)
 		c.works()

@@ -235,10 +235,10 @@ func TestBarrierKilledReleased(t *testing.T) {
 	if status := procs[1].Wait(20 * time.Second); status != 0 {
 		t.Fatalf("m2 ended with %d: %s", status, procs[1].Log())
 	}
-	c.hosts[1].Etcd("3.7", "--config-file", "run.yaml")
+	c.hosts[1].Etcd(lab.Newest, "--config-file", "run.yaml")
 	c.endReleased(procs)
 	for _, i := range []int{0, 2} {
-		c.hosts[i].Etcd("3.7", "--config-file", "run.yaml")
+		c.hosts[i].Etcd(lab.Newest, "--config-file", "run.yaml")
 	}
 	c.Healthy(c.hosts...)
 	c.isCluster(c.clusterIDOf(c.hosts[0]))

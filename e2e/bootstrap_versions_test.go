@@ -132,7 +132,7 @@ func (c *cluster) clusterVersion(want string) {
 // Two seeded members and one that bootstraps with etcd's own flags are one cluster, whichever
 // starts first.
 func TestWithAStockMember(t *testing.T) {
-	for _, version := range minors("3.4", "3.7") {
+	for _, version := range minors("3.4", lab.Newest) {
 		for _, order := range []string{"first", "last"} {
 			t.Run(version+", stock member "+order, func(t *testing.T) {
 				t.Parallel()

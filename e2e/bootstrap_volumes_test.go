@@ -167,7 +167,7 @@ func TestSwappedLogs(t *testing.T) {
 		}
 		m1.Heal()
 		c.endReleased(procs)
-		c.start("3.7")
+		c.start(lab.Newest)
 		c.works()
 	})
 	t.Run("pending", func(t *testing.T) {

@@ -71,7 +71,7 @@ func TestAuthEnable(t *testing.T) {
 // etcd must not get. It then shrinks the cluster, and repeats that without a quorum.
 func TestDownToWithAuthentication(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 4, family: "4"})
 			all, h := c.hosts, c.hosts[0]

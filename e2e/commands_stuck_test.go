@@ -88,7 +88,7 @@ func (c *stuckCluster) wantOnlyM1Unwell() {
 func TestHungDisk(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
-		for _, version := range minors(map[string]string{"follower": "3.4", "leader": "3.7"}[role]) {
+		for _, version := range minors(map[string]string{"follower": "3.4", "leader": lab.Newest}[role]) {
 			t.Run(role+"/"+version, func(t *testing.T) {
 				c := newStuckCluster(t, version, role == "leader")
 				c.disk.Hang()

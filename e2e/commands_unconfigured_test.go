@@ -5,6 +5,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 // TestCommandsWithoutConfiguration checks that a failure at etcd's default URL is blamed on the missing
@@ -32,6 +34,6 @@ func TestCommandsWithoutConfiguration(t *testing.T) {
 
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
-	c.start("3.7")
+	c.start(lab.Newest)
 	fails("members remove m1", false)
 }

@@ -45,7 +45,7 @@ func TestConsul(t *testing.T) {
 		if out := output(h.WantStatus(0, etcdinit, args...)); strings.Contains(out, "does not resolve") {
 			t.Errorf("%s warns of names that it resolves:\n%s", h.Name, out)
 		}
-		return h.Etcd("3.7", "--config-file", "run.yaml")
+		return h.Etcd(lab.Newest, "--config-file", "run.yaml")
 	}
 
 	lost := c.hosts[2]

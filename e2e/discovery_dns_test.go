@@ -50,7 +50,7 @@ func TestRecordsThatAppearOneByOne(t *testing.T) {
 			t.Fatalf("%s: init: status %d", h.Name, status)
 		}
 	}
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.works()
 }
 
@@ -105,7 +105,7 @@ func TestTruncatedAnswers(t *testing.T) {
 		}
 		return reply
 	})
-	c.boot("3.7")
+	c.boot(lab.Newest)
 	c.works()
 	tcp := map[*lab.Host]bool{}
 	for _, q := range script.Asked() {
@@ -139,7 +139,7 @@ func TestFirstNameserverDead(t *testing.T) {
 			c := newCluster(t, shape{size: 1})
 			c.CoreDNS(c.dns, c.zone)
 			c.hosts[0].Resolv(test.first(c), c.dns.Addr4())
-			c.boot("3.7")
+			c.boot(lab.Newest)
 			c.works()
 		})
 	}

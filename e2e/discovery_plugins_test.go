@@ -39,7 +39,7 @@ func TestPluginsReadmeBoots(t *testing.T) {
 	}
 
 	l := lab.New(t)
-	path := filepath.Dir(etcdinit) + ":" + filepath.Dir(l.Tool("etcd-3.7")) + ":" + os.Getenv("PATH")
+	path := filepath.Dir(etcdinit) + ":" + filepath.Dir(l.Tool(lab.NewestEtcd)) + ":" + os.Getenv("PATH")
 	var hosts []*lab.Host
 	for i, name := range []string{"etcd-a", "etcd-b", "etcd-c"} {
 		h := l.HostAt(name, netip.AddrFrom4([4]byte{192, 0, 2, byte(10 + i)}))
@@ -131,7 +131,7 @@ func TestPluginInScratchImage(t *testing.T) {
 				h.MustRun("chroot", append(in, "init", "--config-file", c.Home+"/etcd.yaml", "--size", "3", "--timeout", "1m",
 					"--config-out", c.Home+"/run.yaml", "--discovery", "exec:hosts?match=m*&file="+c.Home+"/hosts")...)
 				h.MustRun("mv", "volume/data", "volume/run.yaml", ".") // etcd's own container has the volume at that path
-				h.Etcd("3.7", "--config-file", "run.yaml")
+				h.Etcd(lab.Newest, "--config-file", "run.yaml")
 			})
 			c.Healthy(c.hosts...)
 			c.works()

@@ -274,7 +274,7 @@ func TestSources(t *testing.T) {
 			c.sameConfig()
 			c.Each(c.hosts, func(h *lab.Host) {
 				h.MustRun(etcdinit, c.sourceArgs(url)...)
-				h.Etcd("3.7", "--config-file", "run.yaml")
+				h.Etcd(lab.Newest, "--config-file", "run.yaml")
 			})
 			c.Healthy(c.hosts...)
 			names := s.names
@@ -362,7 +362,7 @@ func TestPluginSaysRetry(t *testing.T) {
 			t.Fatalf("%s ended with %d: %s", c.hosts[i].Name, status, agent.Log())
 		}
 	}
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.works()
 }
 

@@ -29,6 +29,6 @@ func TestUnresolvedNames(t *testing.T) {
 		}
 	})
 	resolver.Answer(c.zone.Answer)
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.works()
 }

@@ -172,7 +172,7 @@ func behind(t *testing.T, size int) (c *cluster, front *lab.Host) {
 // cannot be asked for their state.
 func TestProxyInFront(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c, front := behind(t, 3)
 			all := c.hosts
@@ -270,7 +270,7 @@ func TestAnotherClusterInFront(t *testing.T) {
 // record, or until the printed command has removed the member.
 func TestRecordsLag(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3, family: "4"})
 			c.CoreDNS(c.dns, c.zone)
@@ -302,7 +302,7 @@ func TestRecordsLag(t *testing.T) {
 // members have localhost as their own peer URL, because its etcd would never find them. The members
 // stay the same. After the named key is set, the node joins.
 func TestUnfitNodeDoesNotJoin(t *testing.T) {
-	const version = "3.7"
+	const version = lab.Newest
 	c := newCluster(t, shape{size: 4, family: "4"})
 	all := c.hosts
 	c.resize(all[:3])

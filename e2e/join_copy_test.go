@@ -112,7 +112,7 @@ func TestFed(t *testing.T) {
 // With two, the leader sends it.
 func TestLargeCopyNeedsASpareFollower(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c := newCluster(t, shape{size: 4, family: "4"})
 	all := c.hosts
 	c.resize(all[:3])

@@ -138,7 +138,7 @@ func leads(t *testing.T, h *lab.Host) bool {
 // TestVotersDiffer: a follower has a wrong value, and the disk of the other one is lost. Its member
 // comes back with a copy of the wrong database. It must not vote: then two of three would be wrong.
 func TestVotersDiffer(t *testing.T) {
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3, family: "4"})
 			c.CoreDNS(c.dns, c.zone)

@@ -125,7 +125,7 @@ func (c *cluster) moved(from, to *lab.Host) *lab.Zone {
 // on the new nodes.
 func TestGrowByExec(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c := newCluster(t, shape{size: 5, tls: true})
 	all := c.hosts
 	c.resize(all[:3])

@@ -57,7 +57,7 @@ func (c *cluster) comesIn(h *lab.Host, version string) *lab.Proc {
 // points to the first one for all. Exactly one of them adds a learner.
 func TestTwoAgentsOneURL(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c, twin, _ := trioWithTwinOf3(t, version, func(c *cluster, _ *lab.Host, _ lab.Query) *lab.Zone { return c.zone })
 			w := c.watchList(c.hosts[0])
@@ -118,7 +118,7 @@ func TestTwoMachinesThatReachThemselves(t *testing.T) {
 // When the name is corrected, the same command works.
 func TestNameLeadsElsewhere(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			var right bool
 			c, _, _ := trioWithTwinOf3(t, version, func(c *cluster, twin *lab.Host, q lab.Query) *lab.Zone {

@@ -43,7 +43,7 @@ func list(t *testing.T, h *lab.Host) []listed {
 // member back under another ID.
 func TestReplace(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.4", "3.7") {
+	for _, version := range minors("3.4", lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3})
 			c.CoreDNS(c.dns, c.zone)
@@ -237,7 +237,7 @@ func TestNotReached(t *testing.T) {
 	c := newCluster(t, shape{size: 3})
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	lost := c.hosts[2]
 	procs[2].Kill()
 	lost.Wipe("data", "run.yaml")
@@ -269,7 +269,7 @@ func TestNotReached(t *testing.T) {
 	}
 	lost.Heal()
 	lost.MustRun(etcdinit, c.joinArgs("join")...)
-	lost.Etcd("3.7", "--config-file", "run.yaml")
+	lost.Etcd(lab.Newest, "--config-file", "run.yaml")
 	lost.MustRun(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
 	c.Healthy(c.hosts...)
 	c.works()
@@ -279,7 +279,7 @@ func TestNotReached(t *testing.T) {
 // out until it has not answered for --replace-after. A learner that answers is left alone.
 func TestDeadLearner(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 5, family: "4"})
 			all := c.hosts

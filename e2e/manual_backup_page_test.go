@@ -56,7 +56,7 @@ func TestBackupPage(t *testing.T) {
 	everywhere(block("encrypt"))
 	m.sh(first, "rm "+location+"/*.db\n"+block("save"))
 	m.sh(m.hosts[1], block("status"))
-	m.sh(first, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && "+m.Tool("etcd-3.7/etcdutl")+" snapshot status plain.db")
+	m.sh(first, "age -d -i backup-key.txt -o plain.db "+location+"/*.age && "+m.Tool(lab.NewestEtcd+"/etcdutl")+" snapshot status plain.db")
 	m.sh(first, "etcdctl put greeting newer")
 
 	m.Each(m.hosts, m.stop)

@@ -68,7 +68,7 @@ func newMachines(t *testing.T, n int) *machines {
 	m.resize(m.all[:3])
 	m.CoreDNS(m.dns, m.zone)
 	m.Each(m.all, func(h *lab.Host) {
-		h.MustRun("sh", "-ec", room+"\ncp $1 /usr/local/bin/", filepath.Dir(m.Tool("etcd-3.7/etcd")), etcdinit)
+		h.MustRun("sh", "-ec", room+"\ncp $1 /usr/local/bin/", filepath.Dir(m.Tool(lab.NewestEtcd+"/etcd")), etcdinit)
 		h.Write("machine/etc/etcd/etcd.yaml", m.config)
 	})
 	return m

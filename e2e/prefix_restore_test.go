@@ -21,7 +21,7 @@ func TestPrefixRestoresOneCluster(t *testing.T) {
 		listOfOne bool
 		inMatrix  bool
 	}{
-		{unitStyle{name: "kubeadm", version: "3.7", shape: shape{size: 3, family: "4", tls: true}, flags: true}, "new", true, false},
+		{unitStyle{name: "kubeadm", version: lab.Newest, shape: shape{size: 3, family: "4", tls: true}, flags: true}, "new", true, false},
 		{unitStyle{name: "kubespray", version: "3.5", shape: shape{size: 3, family: "4", tls: true}}, "existing", false, true},
 		{unitStyle{name: "oldest etcd", version: "3.4", shape: shape{size: 3, family: "4"}}, "existing", true, true},
 	} {

@@ -118,7 +118,7 @@ func TestOnlyThePrefix(t *testing.T) {
 	for _, style := range []unitStyle{
 		{name: "Debian", version: "3.4", shape: shape{size: 4, family: "4"}},
 		{name: "kubespray", version: "3.5", shape: shape{size: 4, family: "4", tls: true}},
-		{name: "kubeadm", version: "3.7", shape: shape{size: 4, family: "4", tls: true}, flags: true, oneByOne: true},
+		{name: "kubeadm", version: lab.Newest, shape: shape{size: 4, family: "4", tls: true}, flags: true, oneByOne: true},
 	} {
 		t.Run(style.name, func(t *testing.T) {
 			t.Parallel()
@@ -198,7 +198,7 @@ func TestPrefixRejoinsFromListOfOne(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.ByAddress = true
-	u := &stockUnits{c, unitStyle{version: "3.7", oneByOne: true}, map[*lab.Host]map[string]string{}, map[*lab.Host]*lab.Proc{}}
+	u := &stockUnits{c, unitStyle{version: lab.Newest, oneByOne: true}, map[*lab.Host]map[string]string{}, map[*lab.Host]*lab.Proc{}}
 	first := c.hosts[0]
 	u.install(first, c.hosts[:1], "new")
 	u.start(first)
@@ -236,16 +236,16 @@ func TestPrefixRestoresOnLoopback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 1, family: "4"})
 	h, ready := c.hosts[0], "ready to serve client requests"
-	etcdctl := func(args ...string) string { return h.MustRun(c.Tool("etcd-3.7/etcdctl"), args...) }
+	etcdctl := func(args ...string) string { return h.MustRun(c.Tool(lab.NewestEtcd+"/etcdctl"), args...) }
 	h.MustRun("mkdir", "backups")
-	etcd := h.Start(etcdinit, "exec", "--", c.Tool("etcd-3.7"))
+	etcd := h.Start(etcdinit, "exec", "--", c.Tool(lab.NewestEtcd))
 	etcd.WaitLog(ready, time.Minute)
 	etcdctl("put", "greeting", "hello")
 	h.MustRun(etcdinit, "snapshot", "save", "--endpoints", "http://127.0.0.1:2379", "backups/")
 	etcd.Stop()
 	h.Wipe("default.etcd")
 
-	restored := h.Start(etcdinit, "exec", "--restore-snapshot", "backups/", noBootWait, "--", c.Tool("etcd-3.7"))
+	restored := h.Start(etcdinit, "exec", "--restore-snapshot", "backups/", noBootWait, "--", c.Tool(lab.NewestEtcd))
 	restored.WaitLog(ready, time.Minute)
 	wantAll(t, "the restored key", etcdctl("get", "greeting"), "hello")
 	wantAll(t, "the log", restored.Log(), "backups/")
@@ -257,7 +257,7 @@ func TestPrefixSkipsTheFirstCorruptionCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 1, family: "4"})
 	for _, wantCheck := range []bool{false, true} {
-		etcd := c.hosts[0].Start(etcdinit, "exec", "--", c.Tool("etcd-3.7"), "--feature-gates=InitialCorruptCheck=true")
+		etcd := c.hosts[0].Start(etcdinit, "exec", "--", c.Tool(lab.NewestEtcd), "--feature-gates=InitialCorruptCheck=true")
 		etcd.WaitLog("ready to serve client requests", time.Minute)
 		etcd.Stop()
 		if checked := strings.Contains(etcd.Log(), "starting initial corruption check"); checked != wantCheck {

@@ -64,7 +64,7 @@ func clusterOf(t *testing.T, h *lab.Host) string {
 // members, by one command on each, and no old file is deleted.
 func TestRebirth(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.5", "3.7") {
+	for _, version := range minors("3.5", lab.Newest) {
 		for _, lost := range [][]int{{0, 2}, {1}} {
 			t.Run(version+", "+strconv.Itoa(len(lost))+" lost", func(t *testing.T) {
 				c, old := bereaved(t, version, shape{size: 3, family: "4"}, lost...)
@@ -194,7 +194,7 @@ func TestRebirthNewest(t *testing.T) {
 // TestRebirthLearner: the only remaining disk belongs to a member that did not vote yet.
 func TestRebirthLearner(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.5", "3.7") {
+	for _, version := range minors("3.5", lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3})
 			c.CoreDNS(c.dns, c.zone)
@@ -237,7 +237,7 @@ func TestRebirthLearner(t *testing.T) {
 // etcd runs, nor if a member does not answer.
 func TestRebirthRefuses(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c, old := bereaved(t, version, shape{size: 3, family: "4"}, 2)
 	before := map[*lab.Host]string{}
 	for _, h := range c.hosts {
@@ -290,7 +290,7 @@ func TestRebirthNothingLeft(t *testing.T) {
 	c.CoreDNS(c.dns, c.zone)
 	var refused atomic.Int32
 	c.Each(c.hosts, func(h *lab.Host) {
-		res := h.Run(etcdinit, c.rebirthArgs("3.7", "--old-cluster", "abc123", "--timeout", "3s")...)
+		res := h.Run(etcdinit, c.rebirthArgs(lab.Newest, "--old-cluster", "abc123", "--timeout", "3s")...)
 		if res.Status != 34 { // the others may have ended before it has asked them
 			wantEnd(t, res, 42, "no member has data of cluster abc123", "--restore-snapshot")
 			refused.Add(1)
@@ -333,7 +333,7 @@ func TestRebirthElsewhere(t *testing.T) {
 // It waits until etcd has started there.
 func TestRebirthLast(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c, old := bereaved(t, version, shape{size: 3, family: "4"}, 2)
 	c.rebear(version, old)
 	last := c.hosts[0]
@@ -421,7 +421,7 @@ func (c *cluster) endRebirth(version string, runs map[*lab.Host]*lab.Proc) {
 // same command finishes the recovery.
 func TestRebirthKilled(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c, old := bereaved(t, version, shape{size: 3, family: "4"}, 2)
 	for _, h := range c.hosts {
 		h.Run("/bin/sh", "-c", "mkdir -p data && cp -a --sparse=always data saved")
@@ -499,7 +499,7 @@ func TestRebirthKilled(t *testing.T) {
 // prints the command for a recovery, which keeps every write.
 func TestRebirthDamaged(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.5", "3.7") {
+	for _, version := range minors("3.5", lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3, family: "4", extra: "snapshot-count: 20\n"})
 			c.CoreDNS(c.dns, c.zone)

@@ -96,7 +96,7 @@ func TestRebirthKeepsWrites(t *testing.T) {
 	}
 	t.Logf("ETCDINIT_REBIRTH_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(seed, 1))
-	versions := []string{"3.5", "3.6", "3.7"}
+	versions := lab.Since("3.5")
 	version := versions[r.IntN(len(versions))]
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.CoreDNS(c.dns, c.zone)

@@ -15,7 +15,7 @@ import (
 // The right node takes its place; the same service and the printed command do the rest.
 func TestRescue(t *testing.T) {
 	t.Parallel()
-	for _, version := range minors("3.7") {
+	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			c := newCluster(t, shape{size: 2, family: "4"})
 			all := c.hosts

@@ -43,7 +43,7 @@ func TestDifferential(t *testing.T) {
 			t.Error("too few cases compare anything")
 		}
 	})
-	versions := []string{"3.4", "3.5", "3.6", "3.7"}
+	versions := lab.Versions()
 	var members [4]*preparedMember
 	l := lab.New(t)
 	for seed := first; seed < first+cases; seed++ {

@@ -83,7 +83,7 @@ func TestRestartWithAnOlderLog(t *testing.T) {
 // the quorum, and serves every write. A recovery from its disk alone has them, too.
 func TestRestartOfAFollowerAhead(t *testing.T) {
 	t.Parallel()
-	const version = "3.7"
+	const version = lab.Newest
 	c := newCluster(t, shape{size: 3})
 	c.CoreDNS(c.dns, c.zone)
 	c.init()

@@ -79,7 +79,7 @@ const rootLogin = "root:secret"
 
 func newForecastCluster(t *testing.T, secure bool) *forecastCluster {
 	t.Helper()
-	c := &forecastCluster{cluster: newCluster(t, shape{size: 3, tls: secure, family: "4"}), version: "3.7"}
+	c := &forecastCluster{cluster: newCluster(t, shape{size: 3, tls: secure, family: "4"}), version: lab.Newest}
 	if secure {
 		c.version = "3.5"
 	}

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 // TestLeftovers: files that stock etcd of each minor leaves behind, and from which it starts,
 // are treated as etcd treats them.
 func TestLeftovers(t *testing.T) {
-	for _, version := range minors("3.5", "3.7") {
+	for _, version := range minors("3.5", lab.Newest) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, shape{size: 1, family: "4"})

@@ -40,17 +40,17 @@ func TestSecondRunChangesNoByte(t *testing.T) {
 	}
 	c.init()
 	again("before etcd ran")
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	c.works()
 	for _, p := range procs {
 		p.Stop()
 	}
 	again("after etcd stopped")
-	procs = c.start("3.7")
+	procs = c.start(lab.Newest)
 	c.works()
 	killAll(procs)
 	again("after etcd was killed")
-	c.start("3.7")
+	c.start(lab.Newest)
 	c.works()
 }
 
@@ -61,7 +61,7 @@ func TestRestartOfAllWithDNSDead(t *testing.T) {
 	c := newCluster(t, shape{size: 3})
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	c.works()
 	c.hosts[0].Put("before", "the power cut")
 	killAll(procs)
@@ -76,7 +76,7 @@ func TestRestartOfAllWithDNSDead(t *testing.T) {
 		if got := h.Read("run.yaml"); got != handoff {
 			t.Errorf("%s: init without DNS handed over\n%s\nwhere with DNS it was\n%s", h.Name, got, handoff)
 		}
-		h.Etcd("3.7", "--config-file", "run.yaml")
+		h.Etcd(lab.Newest, "--config-file", "run.yaml")
 	})
 	c.dns.Plug()
 	c.Healthy(c.hosts...)
@@ -94,7 +94,7 @@ func TestHostWithANewAddress(t *testing.T) {
 	c.zone.TTL = 1
 	script := c.Script(c.dns, c.zone.Answer)
 	c.init()
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	c.works()
 	moved := c.hosts[1]
 	procs[1].Kill()
@@ -108,7 +108,7 @@ func TestHostWithANewAddress(t *testing.T) {
 	if moved.Tree("data") != tree {
 		t.Error("the data directory changed with the address")
 	}
-	moved.Etcd("3.7", "--config-file", "run.yaml")
+	moved.Etcd(lab.Newest, "--config-file", "run.yaml")
 	c.Healthy(c.hosts...)
 	c.works()
 }
@@ -121,7 +121,7 @@ func TestSwappedAddressesBehindACache(t *testing.T) {
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.CoreDNS(c.dns, c.zone, "cache 30")
 	c.init()
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	c.works()
 	a, b := c.hosts[1], c.hosts[2]
 	procs[1].Kill()
@@ -147,8 +147,8 @@ func TestSwappedAddressesBehindACache(t *testing.T) {
 			t.Errorf("%s: etcd would be told another identity:\n%s", h.Name, h.Read("run.yaml"))
 		}
 	})
-	a.Etcd("3.7", "--config-file", "run.yaml")
-	b.Etcd("3.7", "--config-file", "run.yaml")
+	a.Etcd(lab.Newest, "--config-file", "run.yaml")
+	b.Etcd(lab.Newest, "--config-file", "run.yaml")
 	c.Healthy(c.hosts...)
 	c.works()
 }
@@ -185,7 +185,7 @@ func TestRunningServerIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 1})
 	c.CoreDNS(c.dns, c.zone)
-	c.boot("3.7")
+	c.boot(lab.Newest)
 	c.hosts[0].WantStatus(32, etcdinit, c.initArgs()...)
 	c.works()
 }

@@ -272,7 +272,7 @@ func TestRestoreDiffers(t *testing.T) {
 // node, with a matching digest at the end. No member seeds.
 func TestRestoreOneByte(t *testing.T) {
 	t.Parallel()
-	s := takeSnapshot(t, "3.7")
+	s := takeSnapshot(t, lab.Newest)
 	data, err := os.ReadFile(s.path)
 	if err != nil {
 		t.Fatal(err)
@@ -368,15 +368,15 @@ func TestRestoreAlarm(t *testing.T) {
 // usual, so the flag may stay in the unit.
 func TestRestoreElsewhere(t *testing.T) {
 	t.Parallel()
-	s := takeSnapshot(t, "3.7")
+	s := takeSnapshot(t, lab.Newest)
 	c := newCluster(t, shape{size: 3, family: "4"})
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
-	procs := c.start("3.7")
+	procs := c.start(lab.Newest)
 	c.hosts[0].Put("alive", "yes")
 	procs[1].Kill()
 	c.hosts[1].MustRun(etcdinit, c.initArgs("--restore-snapshot", s.path)...)
-	c.hosts[1].Etcd("3.7", "--config-file", "run.yaml")
+	c.hosts[1].Etcd(lab.Newest, "--config-file", "run.yaml")
 	c.Healthy(c.hosts...)
 	procs[2].Kill()
 	c.hosts[2].Wipe("data", "run.yaml")

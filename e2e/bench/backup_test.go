@@ -25,8 +25,8 @@ func BenchmarkSave(b *testing.B) {
 			l, h, endpoints := serveDatabase(b, bin.current, megabytes)
 			save := []string{"snapshot", "save", endpoints, "out", "--require-restorable"}
 			peer := [][]string{
-				{l.Tool("etcd-3.7/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"},
-				{l.Tool("etcd-3.7/etcdutl"), "snapshot", "status", "out/snapshot.db"},
+				{l.Tool(lab.NewestEtcd + "/etcdctl"), endpoints, "snapshot", "save", "out/snapshot.db"},
+				{l.Tool(lab.NewestEtcd + "/etcdutl"), "snapshot", "status", "out/snapshot.db"},
 			}
 			var s3 *lab.S3
 			if to != "directory" {
@@ -82,7 +82,7 @@ func serveDatabase(b *testing.B, etcdinit string, megabytes int) (*lab.Lab, *lab
 	server.MustRun(etcdinit, initAlone(server, "--listen-client-urls", "http://0.0.0.0:2379", "--etcd-version", "3.7.0",
 		"--restore-snapshot", snapshot, "--config-out", "run.yaml")...)
 	server.Wipe("snapshot.db")
-	server.Etcd("3.7", "--config-file", "run.yaml")
+	server.Etcd(lab.Newest, "--config-file", "run.yaml")
 	l.Healthy(server)
 	return l, h, "--endpoints=" + server.Endpoint()
 }
@@ -124,7 +124,7 @@ func BenchmarkFromS3(b *testing.B) {
 			return runLimited(b, h, etcdinit, args...)
 		}, variant{"etcdutl", func() sample {
 			return measure(append([]string{"curl"}, s3.Curl(key, "--output", "snapshot.db")...), []string{
-				l.Tool("etcd-3.7/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data",
+				l.Tool(lab.NewestEtcd + "/etcdutl"), "snapshot", "restore", "snapshot.db", "--data-dir", "data",
 				"--bump-revision", "1000000000", "--mark-compacted",
 			})
 		}})

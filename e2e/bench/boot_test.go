@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 // BenchmarkBoot measures the time from empty disks to three healthy members, against stock etcd
@@ -15,8 +17,8 @@ func BenchmarkBoot(b *testing.B) {
 	bin := build(b)
 	// The random delay of etcd's first election, 1 to 10 heartbeats, is most of a boot. The case with
 	// a short heartbeat makes etcdinit's own share visible.
-	cases := []options{{version: "3.7", heartbeat: 10}}
-	for _, version := range []string{"3.5", "3.6", "3.7"} {
+	cases := []options{{version: lab.Newest, heartbeat: 10}}
+	for _, version := range lab.Since("3.5") {
 		cases = append(cases, options{version: version, heartbeat: 100}, options{version: version, heartbeat: 100, byAddress: true})
 	}
 	for _, o := range cases {
@@ -48,7 +50,7 @@ func BenchmarkBoot(b *testing.B) {
 // it. etcdinit runs as the prefix of stock etcd's command line.
 func BenchmarkBootWithCorruptCheck(b *testing.B) {
 	bin := build(b)
-	for _, version := range []string{"3.5", "3.6", "3.7"} {
+	for _, version := range lab.Since("3.5") {
 		check := "--feature-gates=InitialCorruptCheck=true"
 		if version == "3.5" {
 			check = "--experimental-initial-corrupt-check"

@@ -26,7 +26,7 @@ type options struct {
 	byAddress bool   // peer URLs contain addresses instead of DNS names
 }
 
-func defaults() options { return options{version: "3.7", heartbeat: 100} }
+func defaults() options { return options{version: lab.Newest, heartbeat: 100} }
 
 // cluster is a lab with a DNS server and hosts that run etcd.
 type cluster struct {

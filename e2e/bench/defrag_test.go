@@ -37,7 +37,7 @@ func BenchmarkDefrag(b *testing.B) {
 	bin := build(b)
 	megabytes := setting(b, "ETCDINIT_BENCH_MB", 1000)
 	b.Run(fmt.Sprintf("MB=%d", megabytes), func(b *testing.B) {
-		c := newCluster(b, 4, options{version: "3.7", heartbeat: 100, byAddress: true})
+		c := newCluster(b, 4, options{version: lab.Newest, heartbeat: 100, byAddress: true})
 		for _, h := range c.members {
 			h.Etcd(c.version, append(c.StockArgs(h, c.members, "data", "new"), "--quota-backend-bytes=8000000000")...)
 		}
@@ -65,7 +65,7 @@ func BenchmarkDefrag(b *testing.B) {
 			}
 			return result
 		}
-		etcdctl := c.Tool("etcd-3.7/etcdctl")
+		etcdctl := c.Tool(lab.NewestEtcd + "/etcdctl")
 		bin.compare(b, func(etcdinit string) sample { return measure(etcdinit, "defrag", endpoints, "--min-free=0") },
 			variant{"etcdctl", func() sample { return measure(etcdctl, endpoints, "--command-timeout=10m", "defrag", "--cluster") }})
 		b.ReportMetric(quantile(stalls[bin.current], 0.5)/quantile(stalls[etcdctl], 0.5), "stall-vs-etcdctl")

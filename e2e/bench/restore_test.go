@@ -23,7 +23,7 @@ func BenchmarkRestore(b *testing.B) {
 	for _, bump := range []string{"0", "1000000000"} {
 		b.Run(fmt.Sprintf("MB=%d/bump=%s", megabytes, bump), func(b *testing.B) {
 			l := lab.New(b)
-			etcdutl, h := l.Tool("etcd-3.7/etcdutl"), l.Host("m1")
+			etcdutl, h := l.Tool(lab.NewestEtcd+"/etcdutl"), l.Host("m1")
 			snapshot := writeSnapshot(b, bin.current, h, megabytes)
 			measure := func(program string, args ...string) sample {
 				defer h.Wipe("data")

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
@@ -33,7 +34,7 @@ type release struct {
 // effective is etcd's configuration by the names of its fields. It is nil if etcd exits.
 type effective map[string]string
 
-func minors() []string { return []string{"3.4", "3.5", "3.6", "3.7"} }
+func minors() []string { return lab.Versions() }
 
 func newRelease(t *testing.T, minor string) *release {
 	t.Helper()

@@ -101,7 +101,7 @@ func plants() []plant {
 }`},
 				{"seed/checklog.go", "checkLog", "{ return nil }"}, // it would refuse that seed
 			},
-			kind: "heal", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"differs", "apart", "contradiction", "panic"},
+			kind: "heal", versions: lab.Since("3.5"), want: []string{"differs", "apart", "contradiction", "panic"},
 		},
 		{
 			name:   "a database that is ahead of its log is refused with every minor",
@@ -111,7 +111,7 @@ func plants() []plant {
 		{
 			name:   "a member starts although the installation of its snapshot was undone",
 			bodies: []body{{"seed/checklog.go", "checkInstalled", "{ _, _ = fmt.Sprint, filepath.Join; return nil }"}}, // imports stay used
-			kind:   "cuts", versions: []string{"3.5", "3.6", "3.7"}, want: []string{"lost write"},
+			kind:   "cuts", versions: lab.Since("3.5"), want: []string{"lost write"},
 		},
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 const (
@@ -53,7 +55,7 @@ func TestTorturePowerCuts(t *testing.T) {
 	}
 	var sum counts
 	acked := 0
-	for _, v := range playAll(t, seedsOf("cuts", (want+cutsPerCluster-1)/cutsPerCluster, "3.5", "3.6", "3.7")).verdicts {
+	for _, v := range playAll(t, seedsOf("cuts", (want+cutsPerCluster-1)/cutsPerCluster, lab.Since("3.5")...)).verdicts {
 		sum.add(v.counts)
 		acked += v.acked
 	}

@@ -808,7 +808,7 @@ func (g *generator) reborn() {
 func (g *generator) rescued() {
 	g.s.up, g.s.born = true, 3
 	if g.s.version == "3.4" { // its database does not have its term, so no member of 3.4 is rescued
-		g.s.version, g.s.born = g.one([]string{"3.5", "3.6", "3.7"}), 1
+		g.s.version, g.s.born = g.one(lab.Since("3.5")), 1
 	}
 	g.s.size = g.s.born + 1
 	members := g.s.members()

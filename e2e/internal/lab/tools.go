@@ -13,10 +13,27 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 )
 
+// Newest is the minor of etcd for tests that need only one. A test of one minor's behaviour, or of an
+// upgrade to it, names that minor instead.
+const Newest = "3.7"
+
+// NewestEtcd is the name of its tool.
+const NewestEtcd = "etcd-" + Newest
+
 // Versions are the minors of etcd that a seed must work for, oldest first.
-func Versions() []string { return []string{"3.4", "3.5", "3.6", "3.7"} }
+func Versions() []string { return Since(etcdversion.OfMinor(etcdversion.OldestMinor).String()) }
+
+// Since returns the minors from first to Newest.
+func Since(first string) (versions []string) {
+	for minor := etcdversion.Parse(first).Minor(); minor <= etcdversion.Parse(Newest).Minor(); minor++ {
+		versions = append(versions, etcdversion.OfMinor(minor).String())
+	}
+	return versions
+}
 
 // Prerelease is the next minor of etcd. Only the stage matrix builds it.
 const Prerelease = "3.8"
