@@ -90,6 +90,7 @@ func TestHungDisk(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		for _, version := range minors(map[string]string{"follower": "3.4", "leader": lab.Newest}[role]) {
 			t.Run(role+"/"+version, func(t *testing.T) {
+				t.Parallel()
 				c := newStuckCluster(t, version, role == "leader")
 				c.disk.Hang()
 				// The cluster is idle, so only the removal's own entry exposes the disk.
