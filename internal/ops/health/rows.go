@@ -252,7 +252,7 @@ func (s *survey) unanswered(m etcdclient.Member, row Row) Row {
 		why = fmt.Sprintf("its disk was rolled back: the log ends at entry %d, but it had acknowledged entry %d", o.logEnd, o.acknowledged)
 		return row.with(state, why, replaceHint)
 	case s.followed(m):
-		return row.with(state, why, "the others follow it as their leader, so check its advertise-client-urls and the firewall of its client port",
+		return row.with(state, why, "the others follow it, so check its advertise-client-urls and the firewall of its client port",
 			"if that port is open, check whether its disk hangs")
 	case o.leaderConnected:
 		return row.with(state, why, "the leader is connected to it, so check its advertise-client-urls and the firewall of its client port",
