@@ -54,15 +54,9 @@ func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field)
 	var m exit.Message
 	var rest []zapcore.Field
 	for _, f := range fields {
-		switch given, ok := f.Interface.(exit.Message); {
-		case ok:
+		if given, ok := f.Interface.(exit.Message); ok {
 			m = given
-		case f.Key == "details" && f.Type == zapcore.ArrayMarshalerType:
-			// A package that cannot import exit logs details and hints as plain lists.
-			m.Details = stringsOf(f)
-		case f.Key == "hints" && f.Type == zapcore.ArrayMarshalerType:
-			m.Hints = stringsOf(f)
-		default:
+		} else {
 			rest = append(rest, f)
 		}
 	}
@@ -78,18 +72,6 @@ func (e consoleEncoder) EncodeEntry(entry zapcore.Entry, fields []zapcore.Field)
 		line.AppendString(body + "\n")
 	}
 	return line, err
-}
-
-// stringsOf returns the elements of an array field.
-func stringsOf(f zapcore.Field) []string {
-	enc := zapcore.NewMapObjectEncoder()
-	f.AddTo(enc)
-	values, _ := enc.Fields[f.Key].([]any)
-	list := make([]string, len(values))
-	for i, v := range values {
-		list[i] = fmt.Sprint(v)
-	}
-	return list
 }
 
 // logFlags are allowed before the command, where they have variables, and after it.
