@@ -153,6 +153,62 @@ func TestApplyCancelled(t *testing.T) {
 	t.Error("never done")
 }
 
+// whileStaging is a context that calls do once, at the first check after a seed was staged in dir.
+type whileStaging struct {
+	context.Context // a fake
+	dir             string
+	do              func()
+}
+
+func (c *whileStaging) Err() error {
+	staged, _ := filepath.Glob(filepath.Join(c.dir, ".etcdinit-seed-*", "member")) // the pattern is valid
+	if len(staged) > 0 && c.do != nil {
+		c.do()
+		c.do = nil
+	}
+	return c.Context.Err()
+}
+
+// TestApplyOvertaken lets a process that ignores the lock make member/ first. Its data stays.
+func TestApplyOvertaken(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	other := mustApply(t, trio(t.TempDir(), "m2"))
+	ctx := &whileStaging{t.Context(), spec.DataDir, func() {
+		rename(t, filepath.Join(other.DataDir, "member"), filepath.Join(spec.DataDir, "member"))
+	}}
+	err := mustPlan(t, spec).Apply(ctx, nop)
+	if kindOf(err) != seed.Changed || !strings.Contains(err.Error(), "another process has made") {
+		t.Errorf("got %v, want a Changed error about another process", err)
+	}
+	if st := mustInspect(t, spec); st.Kind != seed.Valid || st.MemberID != other.MemberID {
+		t.Errorf("the directory is %s with member %s, want Valid with %s", st.Kind, st.MemberID, other.MemberID)
+	}
+}
+
+// TestApplyLosesDiskID retires the disk ID during Apply. Nothing is committed to it.
+func TestApplyLosesDiskID(t *testing.T) {
+	t.Parallel()
+	spec := trio(t.TempDir(), "m1")
+	disk := mustPrepare(t, spec)
+	prepared, err := os.ReadDir(spec.DataDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := &whileStaging{t.Context(), spec.DataDir, func() {
+		for _, entry := range prepared {
+			remove(t, filepath.Join(spec.DataDir, entry.Name()))
+		}
+	}}
+	err = mustPlan(t, spec).Born(rosterOf(t, spec, disk, "a"), true).Apply(ctx, nop)
+	if kindOf(err) != seed.Changed || !strings.Contains(err.Error(), "the disk ID changed") {
+		t.Errorf("got %v, want a Changed error about the disk ID", err)
+	}
+	if st := mustInspect(t, spec); st.Kind != seed.Empty {
+		t.Errorf("the directory is %s, want Empty", st.Kind)
+	}
+}
+
 // TestLeftovers: the remains of a killed run are removed, and nothing else.
 func TestLeftovers(t *testing.T) {
 	dir := t.TempDir()

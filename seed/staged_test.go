@@ -14,9 +14,12 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -155,4 +158,90 @@ func seedSnapshotFile(t *testing.T, change func(*bolt.Tx) error) []byte {
 	}
 	sum := sha256.Sum256(data.Bytes())
 	return append(data.Bytes(), sum[:]...)
+}
+
+// putLargeKey makes a database differ from that of a bootstrap, in its content and in its size.
+func putLargeKey(tx *bolt.Tx) error {
+	value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, 1<<20), CreateRevision: 2, ModRevision: 2, Version: 1})
+	if err != nil {
+		return err
+	}
+	keys, err := tx.CreateBucketIfNotExists(schema.Key.Name())
+	if err != nil {
+		return err
+	}
+	return keys.Put(mvcc.RevToBytes(mvcc.Revision{Main: 2}, mvcc.NewRevBytes()), value)
+}
+
+// withStagedKeys runs a test with a plan that restores a snapshot, and with one that copies a member's
+// database. Both have a separate wal-dir, and are applied.
+func withStagedKeys(t *testing.T, test func(*testing.T, *seed.Plan)) {
+	t.Helper()
+	for name, plan := range map[string]func(*testing.T, seed.Spec) (*seed.Plan, error){"restore": planRestore, "copy": planCopy} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			spec := trio(t.TempDir(), "m1")
+			spec.WALDir = t.TempDir()
+			p, err := plan(t, spec)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := p.Apply(t.Context(), nop); err != nil {
+				t.Fatal(err)
+			}
+			test(t, p)
+		})
+	}
+}
+
+func planRestore(t *testing.T, spec seed.Spec) (*seed.Plan, error) {
+	t.Helper()
+	return mustPlan(t, spec).Restoring(mustStage(t, spec, seedAsSnapshot(t, putLargeKey)), 0)
+}
+
+func planCopy(t *testing.T, spec seed.Spec) (*seed.Plan, error) {
+	t.Helper()
+	donor := mustApply(t, trio(t.TempDir(), "m2"))
+	path := filepath.Join(donor.DataDir, "member", "snap", "db")
+	knows(t, path, spec)
+	edit(t, donor.DataDir, putLargeKey)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	database := whole(data)
+	database.Unchecked = true
+	return mustJoiner(t, spec).Fed(mustStage(t, spec, database))
+}
+
+// TestPlannedSizesWithKeys checks that Files counts the staged database.
+func TestPlannedSizesWithKeys(t *testing.T) {
+	t.Parallel()
+	withStagedKeys(t, func(t *testing.T, p *seed.Plan) {
+		t.Helper()
+		for _, f := range p.Files() {
+			if _, size := content(f.Path); size == 0 || size > f.Size {
+				t.Errorf("%s has %d bytes, want 1 to the planned %d", f.Path, size, f.Size)
+			}
+		}
+	})
+}
+
+// TestHalfSeedWithKeys interrupts a commit before the log is in place. The database may be replaced only
+// while it is at the index of its .snap file.
+func TestHalfSeedWithKeys(t *testing.T) {
+	t.Parallel()
+	withStagedKeys(t, func(t *testing.T, p *seed.Plan) {
+		t.Helper()
+		remove(t, filepath.Join(p.WALDir, firstSegment))
+		write(t, filepath.Join(p.DataDir, "member", "etcdinit-no-wal-yet"), "")
+		dirs := seed.Spec{DataDir: p.DataDir, WALDir: p.WALDir}
+		if st := mustInspect(t, dirs); st.Kind != seed.Empty {
+			t.Errorf("an unused seed is %s (%s), want Empty", st.Kind, st.Reason)
+		}
+		bump(t, p.DataDir)
+		if st := mustInspect(t, dirs); st.Kind != seed.Broken || !st.LogLost {
+			t.Errorf("a used seed is %s with LogLost %t, want Broken with LogLost", st.Kind, st.LogLost)
+		}
+	})
 }

@@ -79,6 +79,16 @@ func TestDiscover(t *testing.T) {
 			kind: discovery.Retry, errs: []string{"the reverse names of etcd.example.org's addresses", "x.example.org"},
 		},
 		{
+			name: "a reverse name that is an address", size: 3, source: "dns://etcd.example.org",
+			zone: forward3 + arpa + "10 5 PTR a.example.org.\n11 5 PTR b.example.org.\n12 5 PTR 192.0.2.12.\n",
+			kind: discovery.Unusable, errs: []string{`the PTR record of 192.0.2.12 has "192.0.2.12", which is not a host name`},
+		},
+		{
+			name: "a reverse name that is a wildcard", size: 3, source: "dns://etcd.example.org",
+			zone: forward3 + arpa + "10 5 PTR a.example.org.\n11 5 PTR b.example.org.\n12 5 PTR *.example.org.\n",
+			kind: discovery.Unusable, errs: []string{`the PTR record of 192.0.2.12 has "*.example.org", which is not a host name`},
+		},
+		{
 			name: "too few", size: 3, source: "dns://etcd.example.org",
 			zone: "$ORIGIN example.org.\n" + soa + "etcd 30 A 192.0.2.10\netcd 30 A 192.0.2.11\n",
 			kind: discovery.Retry, errs: []string{"etcd.example.org: found 2 addresses, but --size is 3; addresses: 192.0.2.10, 192.0.2.11"},

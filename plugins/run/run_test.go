@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -54,6 +55,17 @@ func TestErrors(t *testing.T) {
 	_, err = Do(ctx, Call{Path: script(t, "echo started >&2; exec sleep 60"), Stderr: func(string) { cancel() }})
 	if _, ok := errors.AsType[*Error](err); ok || !errors.Is(err, context.Canceled) {
 		t.Errorf("a canceled call: got %#v", err)
+	}
+}
+
+// TestErrorText checks that the text has the cause, if there is one.
+func TestErrorText(t *testing.T) {
+	notStarted := Check(filepath.Join(t.TempDir(), "missing"))
+	_, killed := Do(t.Context(), Call{Path: script(t, "kill -KILL $$")})
+	for want, err := range map[string]error{`^\w.*: no such file or directory$`: notStarted, `^was killed.*\w$`: killed} {
+		if err == nil || !regexp.MustCompile(want).MatchString(err.Error()) {
+			t.Errorf("got the error %q, want a match of %s", err, want)
+		}
 	}
 }
 

@@ -63,6 +63,17 @@ func TestSaveReport(t *testing.T) {
 	}
 }
 
+// TestLeaveTerminationLogToEtcd checks that no other report is turned off.
+func TestLeaveTerminationLogToEtcd(t *testing.T) {
+	for path, want := range map[string]string{"/dev/termination-log": "", "/run/report.json": "/run/report.json"} {
+		r := Report{Path: path}
+		r.LeaveTerminationLogToEtcd()
+		if r.Path != want {
+			t.Errorf("with --report=%s, the report goes to %q, want %q", path, r.Path, want)
+		}
+	}
+}
+
 // TestReportIsBounded: commands go before the line is cut.
 func TestReportIsBounded(t *testing.T) {
 	o := Outcome{Message: strings.Repeat("m", 2000), Status: exit.Unsafe, Reason: "r", Commands: []string{strings.Repeat("c", 3000)}}

@@ -228,3 +228,23 @@ esac
 		}
 	}
 }
+
+// TestCredentialProcessRunsAgain checks that keys are reused until they expire.
+func TestCredentialProcessRunsAgain(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("config", []byte("[default]\nregion = r\ncredential_process = cat keys.json\n"), 0o600))
+	setEnv(t, "http://127.0.0.1:1", "AWS_CONFIG_FILE=config")
+	for expiration, want := range map[string]string{"null": "OLD", `"2999-01-01T00:00:00Z"`: "OLD", `"2001-01-01T00:00:00Z"`: "NEW"} {
+		aws := &fakeAWS{}
+		store := offline(S3Options{Getenv: os.Getenv, Attempts: 1}, aws)
+		for _, key := range []string{"OLD", "NEW"} {
+			keys := fmt.Appendf(nil, `{"Version": 1, "AccessKeyId": %q, "SecretAccessKey": "s", "Expiration": %s}`, key, expiration)
+			must(t, os.WriteFile("keys.json", keys, 0o600))
+			_, err := store.List(t.Context())
+			must(t, err)
+		}
+		if last := aws.requests[len(aws.requests)-1]; !strings.Contains(last, "Credential="+want+"/") {
+			t.Errorf("with the expiration %s, the last request is %q, want the key %s", expiration, last, want)
+		}
+	}
+}
