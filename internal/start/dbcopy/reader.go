@@ -212,7 +212,7 @@ func (r *reader) showProgress(text string, due bool) {
 const (
 	// openTimeGB is the time per gigabyte from the end of the transfer until etcd has started. The
 	// manifests' 128Mi keeps the file out of the page cache, so the check and etcd each read it from the
-	// disk. On a volume with 3000 reads and 125 MB per second, the check takes 8 s and etcd 12 s.
+	// disk. On a volume with 3000 reads and 125 MB per second, the check takes 8 s and etcd 8 to 12 s.
 	openTimeGB = 20 * time.Second
 	// StallTime is how long a database may send nothing. A dead host is noticed earlier by the
 	// connection itself, a member with a hanging disk is not.
