@@ -507,7 +507,9 @@ func TestRebirthDamaged(t *testing.T) {
 			damaged := c.hosts[:2]
 			c.Each(damaged, func(h *lab.Host) { h.MustRun("cp", "data/member/snap/db", "old.db") })
 			procs := c.start(version)
-			c.puts(c.hosts[2], 50)
+			for i := range 50 { // With a configuration file, etcd 3.4 has no JSON gateway.
+				c.hosts[2].Put(strconv.Itoa(i), "value")
+			}
 			c.hosts[2].Put("last", "written")
 			c.SameHash(c.hosts...)
 			for _, p := range procs {
