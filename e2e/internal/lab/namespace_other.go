@@ -3,8 +3,8 @@
 package lab
 
 import (
-	"os"
 	"errors"
+	"os"
 	"syscall"
 )
 
