@@ -99,7 +99,8 @@ func plants() []plant {
 	}
 	return stage.Remove(f.staged.dir)
 }`},
-				{"seed/checklog.go", "checkLog", "{ return nil }"}, // it would refuse that seed
+				// The check would refuse that seed. The assignment keeps an import used.
+				{"seed/checklog.go", "checkLog", "{ _ = fmt.Sprint; return nil }"},
 			},
 			kind: "heal", versions: lab.Since("3.5"), want: []string{"differs", "apart", "contradiction", "panic"},
 		},
@@ -136,12 +137,11 @@ func TestTorturePlanted(t *testing.T) {
 }
 
 // TestPlantsBuild: each fault still fits the source. The stage that plays them runs only by name.
+// Each is built alone, because one fault can use an import that another leaves unused.
 func TestPlantsBuild(t *testing.T) {
-	var all plant
 	for _, p := range plants() {
-		all.bodies = append(all.bodies, p.bodies...)
+		t.Run(p.name, func(t *testing.T) { p.build(t) })
 	}
-	all.build(t)
 }
 
 // find plays schedules until one finds the fault.
