@@ -168,7 +168,7 @@ s3_with_encryption() {
 			-u $id:$secret $endpoint/backups
 	fi
 	for n in "${machines[@]}"; do
-		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup.md | sed "s/KEY-ID/$id/; s/SECRET/$secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
+		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup-reference.md | sed "s/KEY-ID/$id/; s/SECRET/$secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
 	done
 	cp "$(command -v age-keygen)" "$dir/${machines[0]}/tree/usr/bin/"
 	sh_on "${machines[0]}" "$(block docs/backup.md key)"
