@@ -33,7 +33,7 @@ func (a *app) verifyForecast(
 	c *cli.Context, o *verifyOptions, etcd *etcdconf.Config, state *seed.State, answer peerset.Answer,
 ) (*forecast.Forecast, error) {
 	if state.Kind != seed.Valid || state.Pending || !hasMembersSettings(o, etcd, state) {
-		return nil, nil //nolint:nilnil // a directory can be verified without a forecast
+		return nil, nil // A directory can be verified without a forecast.
 	}
 	start := o.startOptions
 	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion) // exec would ask etcd

@@ -69,7 +69,7 @@ func (a *app) readEtcdctl(readsSRV bool) (*locate.PreferTLS, error) {
 	}
 	given, _ := a.accessSettings(&etcdconf.Config{}) // the caller reports an error when it reads the access
 	if plain && given.CAFile == "" && given.CertFile == "" && !given.Insecure {
-		return nil, nil //nolint:nilnil // nil means plain text
+		return nil, nil // Nil means plain text.
 	}
 	prefer := &locate.PreferTLS{Log: a.log}
 	switch {

@@ -202,7 +202,7 @@ func (r *resolver) statLocation(ctx context.Context, dir string) (fs.FileInfo, e
 		case err == nil:
 			return info, nil
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrPermission):
-			return nil, nil //nolint:nilnil // see above
+			return nil, nil
 		}
 		return nil, &exit.Error{Status: exit.Write, Reason: exit.ReasonBackupUnavailable, Msg: "cannot examine " + dir, Err: err}
 	})

@@ -33,7 +33,7 @@ func WithTimeoutIncludingLookups(parent context.Context, d time.Duration) (conte
 // limit is a context whose deadline can be postponed. It is not built on context.WithCancel, because
 // callers tell a timeout from a signal by the error.
 type limit struct {
-	context.Context //nolint:containedctx // it is the parent
+	context.Context
 
 	includesLookups bool
 	done            chan struct{}

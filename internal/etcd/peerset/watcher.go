@@ -33,19 +33,19 @@ type Watcher struct {
 // NewWatcher starts a watcher that asks with look.
 func NewWatcher(ctx context.Context, log *zap.Logger, look func(context.Context) (Set, error)) *Watcher {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &Watcher{Moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
+	w := &Watcher{Moved: make(chan struct{}, 1), wake: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{}), asked: time.Now()}
 	go func() {
-		defer close(l.done)
-		defer l.keepPanic()
+		defer close(w.done)
+		defer w.keepPanic()
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-l.wake:
+			case <-w.wake:
 				continue
-			case <-time.After(l.due()):
+			case <-time.After(w.due()):
 			}
-			if l.due() > 0 { // there was progress meanwhile
+			if w.due() > 0 { // there was progress meanwhile
 				continue
 			}
 			looked := time.Now()
@@ -53,121 +53,121 @@ func NewWatcher(ctx context.Context, log *zap.Logger, look func(context.Context)
 			if err != nil {
 				log.Debug("records looked up again", zap.Error(err))
 			}
-			l.mu.Lock()
-			l.asked = looked
-			l.mu.Unlock()
-			l.Store(found)
+			w.mu.Lock()
+			w.asked = looked
+			w.mu.Unlock()
+			w.Store(found)
 		}
 	}()
-	return l
+	return w
 }
 
 // keepPanic keeps a panic of the source for Fetch, and ends the loop's pause. It must be deferred.
-func (l *Watcher) keepPanic() {
+func (w *Watcher) keepPanic() {
 	value := recover()
 	if value == nil {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.bug = panics.Of(value)
-	l.wakeLoop()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bug = panics.Of(value)
+	w.wakeLoop()
 }
 
 // Store keeps a complete answer until the loop fetches it. If a peer has another address now,
 // even in an incomplete answer, it ends the round that still dials the old one, and the pause
 // after it.
-func (l *Watcher) Store(found Set) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (w *Watcher) Store(found Set) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if len(found.Peers) == 0 {
-		l.failures++
+		w.failures++
 		return
 	}
-	l.failures = 0
+	w.failures = 0
 	if found.Self >= 0 {
-		l.latest = &found
+		w.latest = &found
 	}
-	if l.Addrs.Update(found.Peers) {
-		l.wakeLoop()
+	if w.Addrs.Update(found.Peers) {
+		w.wakeLoop()
 	}
 }
 
 // wakeLoop ends the current round, and the pause after it. The caller holds mu.
-func (l *Watcher) wakeLoop() {
-	if l.cut != nil {
-		l.cut()
+func (w *Watcher) wakeLoop() {
+	if w.cut != nil {
+		w.cut()
 	}
 	select {
-	case l.Moved <- struct{}{}:
+	case w.Moved <- struct{}{}:
 	default:
 	}
 }
 
 // Fetch returns the latest answer that was not fetched yet, or nil. If a lookup has panicked, Fetch
 // repeats that panic in its caller, which can recover it.
-func (l *Watcher) Fetch() *Set {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.bug != nil {
-		panic(l.bug)
+func (w *Watcher) Fetch() *Set {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.bug != nil {
+		panic(w.bug)
 	}
-	found := l.latest
-	l.latest = nil
+	found := w.latest
+	w.latest = nil
 	return found
 }
 
 // AskEvery sets the interval between lookups.
-func (l *Watcher) AskEvery(d time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if d == l.every {
+func (w *Watcher) AskEvery(d time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if d == w.every {
 		return
 	}
-	l.every = d
+	w.every = d
 	select {
-	case l.wake <- struct{}{}:
+	case w.wake <- struct{}{}:
 	default:
 	}
 }
 
 // Advanced restarts the interval if the bootstrap has come further than ever before, because the last
 // answer is then good enough for now.
-func (l *Watcher) Advanced(progress int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if progress > l.progress {
-		l.progress = progress
-		l.asked = time.Now()
+func (w *Watcher) Advanced(progress int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if progress > w.progress {
+		w.progress = progress
+		w.asked = time.Now()
 	}
 }
 
 // due is the time until the next lookup.
-func (l *Watcher) due() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.every == 0 {
+func (w *Watcher) due() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.every == 0 {
 		return math.MaxInt64
 	}
-	backoff := l.every << min(l.failures, 8)
-	limit := max(l.every, maxInterval)
-	return time.Until(l.asked.Add(min(backoff, limit)))
+	backoff := w.every << min(w.failures, 8)
+	limit := max(w.every, maxInterval)
+	return time.Until(w.asked.Add(min(backoff, limit)))
 }
 
 // RoundContext is a context for one round: it ends when the addresses that the round dials
 // turn out to be old.
-func (l *Watcher) RoundContext(ctx context.Context) (context.Context, context.CancelFunc) {
+func (w *Watcher) RoundContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.cut = cancel
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.cut = cancel
 	return ctx, cancel
 }
 
 // Stop ends the watcher and waits for its goroutine.
-func (l *Watcher) Stop() {
-	l.cancel()
-	<-l.done
+func (w *Watcher) Stop() {
+	w.cancel()
+	<-w.done
 }
 
 // maxInterval is the longest interval to which failed lookups back off.

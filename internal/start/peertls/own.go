@@ -32,18 +32,18 @@ func CheckOwnCert(t Config, host string, now time.Time) []string {
 	return findings
 }
 
-func (m *Checker) checkPair(cert *tls.Certificate, s requirements, now time.Time, path string) []string {
+func (c *Checker) checkPair(cert *tls.Certificate, s requirements, now time.Time, path string) []string {
 	var chain []*x509.Certificate
 	for _, der := range cert.Certificate {
-		c, err := x509.ParseCertificate(der)
+		parsed, err := x509.ParseCertificate(der)
 		if err != nil {
 			return []string{path + ": " + err.Error()}
 		}
-		chain = append(chain, c)
+		chain = append(chain, parsed)
 	}
-	findings := m.verify(chain, s, now).Messages()
-	if s.usage == x509.ExtKeyUsageClientAuth && m.tls.CRLFile != "" {
-		if f := revoked(m.tls.CRLFile, chain, m.tls.EtcdMinor); f != "" {
+	findings := c.verify(chain, s, now).Messages()
+	if s.usage == x509.ExtKeyUsageClientAuth && c.tls.CRLFile != "" {
+		if f := revoked(c.tls.CRLFile, chain, c.tls.EtcdMinor); f != "" {
 			findings = append(findings, f)
 		}
 	}

@@ -17,7 +17,7 @@ type requirements struct {
 }
 
 // verify is what etcd would report, as a message: nothing if etcd accepts it.
-func (m *Checker) verify(chain []*x509.Certificate, s requirements, now time.Time) Findings {
+func (c *Checker) verify(chain []*x509.Certificate, s requirements, now time.Time) Findings {
 	if len(chain) == 0 {
 		return Findings{{Message: "no certificate was presented"}}
 	}
@@ -31,12 +31,12 @@ func (m *Checker) verify(chain []*x509.Certificate, s requirements, now time.Tim
 		return Findings{findingf(OtherProblem, "the certificate of %s: %v", chain[0].Subject.String(), err)}
 	}
 	if s.allowed != nil && s.allowed(nil, chains) != nil {
-		if m.tls.AllowedCN != "" {
+		if c.tls.AllowedCN != "" {
 			return Findings{findingf(OtherProblem, "the certificate of %s has the common name %q, and allowed-cn is %s",
-				chain[0].Subject.String(), chain[0].Subject.CommonName, m.tls.AllowedCN)}
+				chain[0].Subject.String(), chain[0].Subject.CommonName, c.tls.AllowedCN)}
 		}
 		return Findings{findingf(OtherProblem, "the certificate of %s is for %s, and allowed-hostname is %s",
-			chain[0].Subject.String(), names(chain[0]), m.tls.AllowedHostname)}
+			chain[0].Subject.String(), names(chain[0]), c.tls.AllowedHostname)}
 	}
 	return nil
 }
