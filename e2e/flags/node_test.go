@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
 
 const (

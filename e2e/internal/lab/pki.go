@@ -2,7 +2,7 @@
 
 package lab
 
-import "github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+import "github.com/etcdinit/etcdinit/internal/testkit/certtest"
 
 // CA issues the lab's certificates.
 type CA = certtest.CA

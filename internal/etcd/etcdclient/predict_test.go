@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
-	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
 
 // TestDenialWithoutCA: an etcd that asks for no client certificate has no trusted-ca-file, so a join

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 )
 
 // failingLearner is a cluster whose learner answers only a number of requests for its status.
@@ -41,7 +42,7 @@ func TestLearnerFailsDuringComparison(t *testing.T) {
 				o.Wait = false
 				o.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return cluster, nil }
 			})
-			clustertest.WantRefusal(t, err, exit.Disagree, string(exit.ReasonNotYet), "compare the keys", "connection reset")
+			exittest.WantRefusal(t, err, exit.Disagree, string(exit.ReasonNotYet), "compare the keys", "connection reset")
 			if f.Promoted || len(f.Removed) > 0 {
 				t.Errorf("promoted: %t, removed: %v; want no change", f.Promoted, f.Removed)
 			}

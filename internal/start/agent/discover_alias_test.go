@@ -15,7 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
-	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
@@ -88,7 +88,7 @@ func TestAliasLookupNeverAnswers(t *testing.T) {
 				}
 				began := time.Now()
 				_, err := Init(ctx, cfg, false)
-				clustertest.WantRefusal(t, err, tt.want, "", "lookup "+aliasHost)
+				exittest.WantRefusal(t, err, tt.want, "", "lookup "+aliasHost)
 				if took := time.Since(began); took != end {
 					t.Errorf("the run has ended after %s, want %s", took, end)
 				}

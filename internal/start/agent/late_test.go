@@ -14,7 +14,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
-	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
@@ -233,7 +233,7 @@ func TestDiscoverWaits(t *testing.T) {
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
-		clustertest.WantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
+		exittest.WantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
 		if waited != wait {
 			t.Errorf("it waited: %t, want %t", waited, wait)
 		}
@@ -286,7 +286,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), labTime)
 		defer cancel()
 		_, err := Check(ctx, n.config(t, limit(2*time.Second)).Node, n.state(t))
-		clustertest.WantRefusal(t, err, exit.Foreign, "foreign-data", "data of: m1")
+		exittest.WantRefusal(t, err, exit.Foreign, "foreign-data", "data of: m1")
 		if ctx.Err() != nil {
 			t.Error("--timeout is not obeyed")
 		}

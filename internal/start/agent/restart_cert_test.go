@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
 
 func TestRestartChecksOwnCertificate(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
-	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 )
 
 type panickingSource struct{}
@@ -99,12 +99,12 @@ func TestPanicHidesNoRefusal(t *testing.T) {
 	moved.dns("m1", moved.lab.ip(2))
 	moved.dns("m2", moved.ip)
 	_, err := Init(t.Context(), moved.config(t, waitPanics), false)
-	clustertest.WantRefusal(t, err, exit.Disagree, "foreign-data")
+	exittest.WantRefusal(t, err, exit.Disagree, "foreign-data")
 
 	removed := used(t)
 	removed.othersRun(t, removed.withoutM1(t, http.StatusGone))
 	_, err = Init(t.Context(), removed.config(t, waitPanics, ifRunning(decision.Join)), false)
-	clustertest.WantRefusal(t, err, exit.Foreign, "removed")
+	exittest.WantRefusal(t, err, exit.Foreign, "removed")
 }
 
 func TestPanicStopsAnEmptyNode(t *testing.T) {

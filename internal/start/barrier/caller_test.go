@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
-	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
 
 // TestRefusals: a peer that etcd would refuse is no probe result on either side, and both sides

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
-	"github.com/etcdinit/etcdinit/internal/start/peertls/certtest"
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
 
 // TestCertificateFindings: what a probe reports about the other's certificate, and what CheckOwnCert reports

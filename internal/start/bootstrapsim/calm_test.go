@@ -194,7 +194,7 @@ func (w *world) everyPlace(plan int8, fn func(places) error) error {
 	return pick(0)
 }
 
-// calmAll settles a world in every way, and counts how that ends.
+// CalmAll settles a world in every way, and counts how that ends.
 func (w *world) CalmAll(classes map[string]int) error {
 	for plan := range w.plans {
 		if w.token && plan > 0 || !w.whole(int8(plan)) {

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/encryption"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 )
 
 // newKey returns a private key, and a function that encrypts for it.
@@ -75,7 +76,7 @@ func TestDecrypt(t *testing.T) {
 			for _, size := range []int{40, header - 1, header, header + firstChunk, len(file) - 10} {
 				cut := file[:min(size, len(file)-10)]
 				_, _, err = read(bytes.NewReader(cut))
-				clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-unusable", "cut off")
+				exittest.WantRefusal(t, err, exit.Unusable, "snapshot-unusable", "cut off")
 				_, _, err = read(io.MultiReader(bytes.NewReader(cut), iotest.ErrReader(syscall.EIO)))
 				if !errors.Is(err, syscall.EIO) || exit.Refusal(err) != nil {
 					t.Errorf("a source that fails after %d bytes: %v", size, err)
@@ -84,7 +85,7 @@ func TestDecrypt(t *testing.T) {
 			changed := slices.Clone(file)
 			changed[len(file)-60] ^= 1
 			_, _, err = read(bytes.NewReader(changed))
-			clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-unusable", "damaged")
+			exittest.WantRefusal(t, err, exit.Unusable, "snapshot-unusable", "damaged")
 		})
 	}
 }
@@ -122,7 +123,7 @@ func TestEncryptedFilesInALocation(t *testing.T) {
 				s.Identity = key
 				got, err := s.Check(t.Context(), CheckOptions{TempDir: t.TempDir(), OnRead: func(_, _ int64) {}, Warn: func(exit.Message) {}})
 				if want == refused {
-					clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-key", tt.files[len(tt.files)-1].name)
+					exittest.WantRefusal(t, err, exit.Unusable, "snapshot-key", tt.files[len(tt.files)-1].name)
 					if strings.Contains(fmt.Sprint(err), "before it") {
 						t.Errorf("it offers an older snapshot: %v", err)
 					}

@@ -27,6 +27,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 )
 
 // day returns a day of one month. The tests run on day 20.
@@ -212,7 +213,7 @@ func TestNewest(t *testing.T) {
 				}
 				return
 			}
-			clustertest.WantRefusal(t, err, exit.Unusable, tt.reason)
+			exittest.WantRefusal(t, err, exit.Unusable, tt.reason)
 			if !slices.EqualFunc(exit.Refusal(err).Commands, tt.commands, func(c string, i int) bool { return c == nameOf(i) }) {
 				t.Errorf("commands for %q, want for the files %v", exit.Refusal(err).Commands, tt.commands)
 			}
@@ -297,7 +298,7 @@ func TestSnapshotsInASubfolderAreNotAnEmptyLocation(t *testing.T) {
 			listing, err := s.List(t.Context())
 			must(t, err)
 			if got, err := listing.Newest(t.Context(), time.Now(), func() {}); folder != "" {
-				clustertest.WantRefusal(t, err, exit.Unusable, "snapshot-in-subfolder", folder)
+				exittest.WantRefusal(t, err, exit.Unusable, "snapshot-in-subfolder", folder)
 			} else if err != nil || got.File.Name != "" {
 				t.Errorf("%s: got %+v, %v; want no snapshot and no error", s.Name, got, err)
 			}

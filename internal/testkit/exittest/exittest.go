@@ -1,4 +1,5 @@
-package clustertest
+// Package exittest checks the errors of package exit in tests.
+package exittest
 
 import (
 	"strings"
