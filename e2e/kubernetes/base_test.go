@@ -239,9 +239,10 @@ func TestBase(t *testing.T) {
 			readme.elsewhere("Backups", n)                              // TestDrillKustomize
 			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
 		}
-		operations.elsewhere("Fewer members", 0)                // TestHeal
-		operations.elsewhere("Restore your own StatefulSet", 0) // TestOwnChart
-		operations.elsewhere(backupSection, 0)                  // TestOwnChart
+		operations.elsewhere("Fewer members", 0)           // TestHeal
+		operations.elsewhere("Fewer members", 1)           // TestOwnLife
+		operations.elsewhere("Only snapshots are left", 0) // TestOwnChart
+		operations.elsewhere(backupSection, 0)             // TestOwnChart
 		operations.complete(t)
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)

@@ -85,7 +85,7 @@ func lifeFromSRV(t *testing.T) {
 	c.step(t, "three members", 3, func() {
 		manual.kubectl(t, ns, "Grow and shrink", 0)
 		apply(3, lines...)
-		manual.kubectl(t, ns, "Grow and shrink", 1)
+		read(t, operationsPage).runIn(t, ns, "Fewer members", 1)
 	})
 	c.step(t, "a lost volume and a snapshot", 3, func() {
 		before := c.voters(t, 3, "", memberList{})
