@@ -194,7 +194,7 @@ func TestDrillChart(t *testing.T) {
 	drill(t, ns, rootPassword, func() {
 		helm(t, ns, "uninstall etcd")
 		destroyMembers(t, ns)
-		helm(t, ns, install)
+		helm(t, ns, install+" --set "+read(t, "deploy/helm/README.md").value(t, "Disasters", "backup.allowEmpty"))
 	})
 	needsUser(t, ns, "etcd-0")
 }

@@ -78,6 +78,7 @@ func lifeFromSRV(t *testing.T) {
 			return err
 		})
 	})
+	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
 	c.step(t, "five members", 5, func() {
 		lines = append(lines, manual.login)
 		apply(5, lines...)
@@ -93,7 +94,6 @@ func lifeFromSRV(t *testing.T) {
 		c.voters(t, 3, "etcd-0", before)
 		saveOwnEncrypted(t, ns, strings.TrimPrefix(manual.snippet(t, "Authentication", 0), "env:\n"))
 	})
-	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
 	c.step(t, "the lines are taken out", 3, func() {
 		kept := edit(t, manual.boot, `(?s)  template:.*`, "")
 		apply(3, manual.service, kept, manual.etcdFlags)

@@ -4,8 +4,11 @@ package kubernetes
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
@@ -16,6 +19,7 @@ const operationsPage = "docs/operations-kubernetes.md"
 // page is a README whose commands are all run word for word.
 type page struct {
 	path   string
+	text   string
 	blocks map[string][]string // shell
 	yaml   map[string][]string
 	used   map[string]bool
@@ -26,7 +30,9 @@ func read(t *testing.T, path string) *page {
 	t.Helper()
 	_, source := work(t)
 	p := &page{path: path, blocks: map[string][]string{}, yaml: map[string][]string{}, used: map[string]bool{}}
-	for _, b := range pagetest.Read(t, filepath.Join(source, path)).Blocks {
+	file := pagetest.Read(t, filepath.Join(source, path))
+	p.text = file.Text
+	for _, b := range file.Blocks {
 		switch b.Info {
 		case "sh":
 			p.blocks[b.Heading] = append(p.blocks[b.Heading], b.Text)
@@ -67,6 +73,22 @@ func (p *page) snippet(t *testing.T, title string, n int) string {
 		t.Fatalf("%s: no block %d of YAML under %q", p.path, n, title)
 	}
 	return p.yaml[title][n]
+}
+
+// code returns the first inline code under a heading that begins with this text.
+func (p *page) code(t *testing.T, title, start string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(p.text, "# "+title+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	code := regexp.MustCompile("`" + regexp.QuoteMeta(start) + "[^`]*`").FindString(section)
+	require.NotEmpty(t, code, "%s has no %s under %q", p.path, start, title)
+	return strings.Trim(code, "`")
+}
+
+// value returns the NAME=VALUE that the text under a heading has for a flag or a value of the chart.
+func (p *page) value(t *testing.T, title, name string) string {
+	t.Helper()
+	return p.code(t, title, name+"=")
 }
 
 // elsewhere marks a block that another test runs.
