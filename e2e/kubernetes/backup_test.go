@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -152,7 +153,7 @@ func TestDrillKustomizeVolume(t *testing.T) {
 	must(t, "install -d -m 0770 -g 65532 %s/etcd", volume)
 	recipient := must(t, "age-keygen -o %[2]s && kubectl -n %[1]s create secret generic etcd-backup-key --from-file=%[2]s >&2 && "+
 		"age-keygen -y %[2]s", ns, filepath.Join(t.TempDir(), "key.txt"))
-	apply := func(literals string) {
+	apply := func(literals string, patches ...string) {
 		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+`
 resources: [../base]
 components: [../components/backup-volume, ../components/backup-restore, ../components/backup-encryption, ../components/defrag,
@@ -160,7 +161,7 @@ components: [../components/backup-volume, ../components/backup-restore, ../compo
 configMapGenerator:
 - {name: etcd-backup, literals: [age-recipient=`+recipient+`, `+literals+`], options: {disableNameSuffixHash: true}}
 transformers: [../parameters]
-`+everyMinute+anotherUser))
+`+everyMinute+anotherUser+strings.TrimPrefix(noPausePatch, "patches:\n")+targetedPatches(patches...)))
 	}
 	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
@@ -173,11 +174,33 @@ transformers: [../parameters]
 	apply("location=/backup/etcd/, allow-empty=true")
 	allReady(t, ns, 3, 4*time.Minute)
 	apply("location=/backup/etcd/")
-	drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
 	must(t, "ls %s/etcd/*.db.age", volume)
 	if log := defragNow(t, ns); !strings.Contains(log, "etcd-2") {
 		t.Errorf("the defragmentation:\n%s", log)
 	}
+
+	// This operator has forgotten to remove allow-empty.
+	operator := newOperator(t, c)
+	operator.apply = func(s taskSettings) {
+		patches := operator.snapshotPatches(t, s)
+		if s.suspended {
+			patches = append(patches, operator.suspensionPatch(t))
+		}
+		apply("location=/backup/etcd/, allow-empty=true", patches...)
+		rolledOut(t, ns)
+	}
+	operator.goBack(t, "/backup/etcd")
+}
+
+// targetedPatches is like inlinePatches, but applies each patch to all objects of its kind.
+func targetedPatches(patches ...string) string {
+	var entries strings.Builder
+	for _, patch := range patches {
+		kind := regexp.MustCompile(`kind: \w+`).FindString(patch)
+		fmt.Fprintf(&entries, "- target: {%s}\n  patch: %q\n", kind, patch)
+	}
+	return entries.String()
 }
 
 // TestDrillChart saves to S3 with authentication on. The release is uninstalled, too, so that only the

@@ -243,6 +243,11 @@ func TestBase(t *testing.T) {
 		operations.elsewhere("Fewer members", 1)           // TestOwnLife
 		operations.elsewhere("Only snapshots are left", 0) // TestOwnChart
 		operations.elsewhere(backupSection, 0)             // TestOwnChart
+		for title, blocks := range map[string]int{pauseSection: 3, renewSection: 1, jobSection: 1, quotaSection: 1, goBackSection: 4} {
+			for n := range blocks {
+				operations.elsewhere(title, n) // TestProductionTasks
+			}
+		}
 		operations.complete(t)
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)

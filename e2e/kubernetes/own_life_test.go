@@ -19,9 +19,9 @@ func TestOwnLife(t *testing.T) {
 	running.Go(func() { t.Run("srv", lifeFromSRV) })
 	running.Go(func() { t.Run("shell", lifeWithShellAndHook) })
 	for _, s := range []shape{
-		{name: "args", domain: "etcd", checksFirst: true},
+		{name: "args", domain: "etcd", checksFirst: true, goesBack: true},
 		{name: "ordered", domain: "etcd.ordered", checksFirst: true},
-		{name: "mutual-tls", domain: "etcd.mutual-tls.svc.cluster.local", hasTLS: true},
+		{name: "mutual-tls", domain: "etcd.mutual-tls.svc.cluster.local", hasTLS: true, fillsQuota: true},
 		{name: "bare-names", domain: "etcd", grows: true},
 	} {
 		running.Go(func() { t.Run(s.name, s.life) })
