@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
@@ -41,9 +42,8 @@ func TestProviderPanicIsAnError(t *testing.T) {
 
 func TestProviderPanicIsAWarningAtARestart(t *testing.T) {
 	cfg := newMembers(t, "a")[0].cfg
-	if _, err := etcdinit.Init(limited(t), cfg); err != nil {
-		t.Fatal(err)
-	}
+	_, err := etcdinit.Init(limited(t), cfg)
+	require.NoError(t, err)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg.Logger = zap.New(core)
 	cfg.Provider = panicsAfter(0, nil)
@@ -68,9 +68,8 @@ func TestSlowProviderIsLogged(t *testing.T) {
 		}
 		return listed.Discover(ctx)
 	})
-	if _, err := etcdinit.Init(limited(t), cfg); err != nil {
-		t.Fatal(err)
-	}
+	_, err := etcdinit.Init(limited(t), cfg)
+	require.NoError(t, err)
 }
 
 type completeList struct{ discovery.Provider }
@@ -81,7 +80,6 @@ func TestSizedProviderNeedsNoSize(t *testing.T) {
 	cfg := newMembers(t, "a")[0].cfg
 	cfg.Size = 0
 	cfg.Provider = completeList{cfg.Provider}
-	if _, err := etcdinit.Init(limited(t), cfg); err != nil {
-		t.Fatal(err)
-	}
+	_, err := etcdinit.Init(limited(t), cfg)
+	require.NoError(t, err)
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestOwnLife takes StatefulSets through both of their pages, under a DNS cache and while a client writes.
@@ -59,9 +61,8 @@ func lifeFromSRV(t *testing.T) {
 	// With this much data, a new member copies the database.
 	c.fill(t, 10)
 	for i := range 8 {
-		if _, err := c.Put(t.Context(), fmt.Sprint("large/", i), strings.Repeat("x", 1<<20)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Put(t.Context(), fmt.Sprint("large/", i), strings.Repeat("x", 1<<20))
+		require.NoError(t, err)
 	}
 	awaitMinReady(t, ns)
 

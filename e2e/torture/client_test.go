@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -47,7 +48,7 @@ func dialEtcd(h *lab.Host) (*grpc.ClientConn, error) {
 
 func (c *cluster) newClient(n *node) *client {
 	conn, err := dialEtcd(n.Host)
-	c.must(err)
+	require.NoError(c.t, err)
 	k := &client{
 		n: n, id: len(c.clients), rng: rand.New(rand.NewPCG(c.s.seed, 1000+uint64(len(c.clients)))), conn: conn, kv: pb.NewKVClient(conn),
 		seen: map[string]string{},

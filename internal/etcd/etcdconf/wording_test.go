@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -11,10 +14,10 @@ import (
 func TestKeyThatIsNoText(t *testing.T) {
 	for _, line := range []string{"name: {{ inventory_hostname }}", "[a]: b", "~: b", "18446744073709551615: b"} {
 		_, file, err := load(t, "data-dir: /d\n"+line+"\n", nil)
-		if err == nil || !strings.Contains(err.Error(), file+":2: ") || !strings.Contains(err.Error(), "key") ||
-			strings.Contains(err.Error(), "interface") || strings.Contains(err.Error(), "type") {
-			t.Errorf("%s: got %v", line, err)
-		}
+		require.ErrorContains(t, err, file+":2: ", line)
+		assert.ErrorContains(t, err, "key", line)
+		assert.NotContains(t, err.Error(), "interface", line)
+		assert.NotContains(t, err.Error(), "type", line)
 	}
 }
 

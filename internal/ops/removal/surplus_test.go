@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.uber.org/zap"
 
@@ -61,9 +62,7 @@ func TestSurplusMemberStarts(t *testing.T) {
 	list := newModel(t, 5).list
 	for _, name := range []string{"", list.Members[1].Name} {
 		list.Members[1].Name = name
-		if refusal := r.addSurplus(list); refusal != nil {
-			t.Fatal(refusal)
-		}
+		require.NoError(t, r.addSurplus(list))
 	}
 	if len(r.result.Members) != 2 || r.target(list.Members[1].ID) != nil {
 		t.Errorf("targets: %v", r.result.Members)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
 	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 )
@@ -194,9 +196,7 @@ func TestCheckedOnce(t *testing.T) {
 		}
 	}
 	want(Trusted)
-	if err := os.Remove(here.CRLFile); err != nil { // without its list, etcd refuses every certificate
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(here.CRLFile)) // without its list, etcd refuses every certificate
 	want(Trusted)
 	peer.Redial()
 	want(RefusesOwnCert)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 )
 
@@ -419,10 +421,13 @@ func TestAnswer(t *testing.T) {
 		s := start(state)
 		s.Without = []string{"x"}
 		a := NewMachine(s).Observe(round(b, c), 0).Answer()
-		if a.Format != 2 || a.State != state || a.MemberID != "a1" || a.Nonce != "me" || a.Digest != "d" || len(a.Members) != 3 ||
-			len(a.Without) != 1 {
-			t.Errorf("%s: got %+v; want format 2, that state, and the IDs and members of the start", state, a)
-		}
+		assert.Equal(t, 2, a.Format, state)
+		assert.Equal(t, state, a.State)
+		assert.Equal(t, "a1", a.MemberID, state)
+		assert.Equal(t, "me", a.Nonce, state)
+		assert.Equal(t, "d", a.Digest, state)
+		assert.Len(t, a.Members, 3, state)
+		assert.Len(t, a.Without, 1, state)
 		if (a.Disk != "") != (state != Waiting) || (a.Proposal != nil) != (state == Prepared) ||
 			(a.Roster != nil) != (state == Committed || state == Released) || (a.ClusterID != "") != (a.Roster != nil) {
 			t.Errorf("%s: got %+v; want a disk unless waiting, a proposal only if prepared, and a roster and cluster ID from the commit on",
@@ -473,10 +478,12 @@ func TestMachineIsAValue(t *testing.T) {
 }
 
 func TestStatusNames(t *testing.T) {
-	if Duplicate.String() != "another run of this member" || Removed.String() != "running, does not list this member" ||
-		!IsReleased.SamePlan() || OtherCluster.SamePlan() || !Removed.Etcd() || ThisRun.Etcd() {
-		t.Error("standings are shifted")
-	}
+	assert.Equal(t, "another run of this member", Duplicate.String())
+	assert.Equal(t, "running, does not list this member", Removed.String())
+	assert.True(t, IsReleased.SamePlan())
+	assert.False(t, OtherCluster.SamePlan())
+	assert.True(t, Removed.Etcd())
+	assert.False(t, ThisRun.Etcd())
 }
 
 // TestPlan: my member, and the others.

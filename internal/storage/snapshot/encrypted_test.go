@@ -16,6 +16,7 @@ import (
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/encryption"
@@ -28,12 +29,13 @@ func newKey(t *testing.T) (*encryption.Identity, func([]byte) []byte) {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	path := filepath.Join(t.TempDir(), "key.txt")
-	must(t, err, os.WriteFile(path, []byte(key.String()), 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, []byte(key.String()), 0o600))
 	return encryption.IdentityIn(path), func(data []byte) []byte {
 		r, err := age.EncryptReader(bytes.NewReader(data), key.Recipient())
-		must(t, err)
+		require.NoError(t, err)
 		file, err := io.ReadAll(r)
-		must(t, err)
+		require.NoError(t, err)
 		return file
 	}
 }
@@ -43,7 +45,8 @@ func armored(t *testing.T, file []byte) []byte {
 	var out bytes.Buffer
 	w := armor.NewWriter(&out)
 	_, err := w.Write(file)
-	must(t, err, w.Close())
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
 	return out.Bytes()
 }
 
@@ -116,7 +119,8 @@ func TestEncryptedFilesInALocation(t *testing.T) {
 			dir := t.TempDir()
 			for _, f := range tt.files {
 				path := filepath.Join(dir, f.name)
-				must(t, os.WriteFile(path, f.data, 0o600), os.Chtimes(path, day(f.day), day(f.day)))
+				require.NoError(t, os.WriteFile(path, f.data, 0o600))
+				require.NoError(t, os.Chtimes(path, day(f.day), day(f.day)))
 			}
 			for key, want := range map[*encryption.Identity]int{id: tt.withKey, wrong: tt.without, nil: tt.without} {
 				s := Local(dir)

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -57,11 +58,11 @@ func tarred(t *testing.T, files ...[]byte) []byte {
 	var out bytes.Buffer
 	archive := tar.NewWriter(&out)
 	for i, data := range files {
-		must(t, archive.WriteHeader(&tar.Header{Name: fmt.Sprint("file", i), Size: int64(len(data))}))
+		require.NoError(t, archive.WriteHeader(&tar.Header{Name: fmt.Sprint("file", i), Size: int64(len(data))}))
 		_, err := archive.Write(data)
-		must(t, err)
+		require.NoError(t, err)
 	}
-	must(t, archive.Close())
+	require.NoError(t, archive.Close())
 	return out.Bytes()
 }
 
@@ -193,12 +194,13 @@ func TestNewest(t *testing.T) {
 			dir := t.TempDir()
 			for _, f := range tt.files {
 				path := filepath.Join(dir, f.name)
-				must(t, os.WriteFile(path, f.data, 0o600), os.Chtimes(path, day(f.day), day(f.day)))
+				require.NoError(t, os.WriteFile(path, f.data, 0o600))
+				require.NoError(t, os.Chtimes(path, day(f.day), day(f.day)))
 			}
 			s := Local(dir)
 			s.Command = filepath.Base
 			listing, err := s.List(t.Context())
-			must(t, err)
+			require.NoError(t, err)
 			got, err := listing.Newest(t.Context(), day(20), func() {})
 			nameOf := func(i int) string {
 				if i == empty {
@@ -224,7 +226,7 @@ func TestNewest(t *testing.T) {
 func inBucket(t *testing.T, server *s3test.Server, key string) *Source {
 	t.Helper()
 	s, err := Parse("s3://" + s3test.Bucket + "/" + key)
-	must(t, err)
+	require.NoError(t, err)
 	s.S3 = snapstore.S3Options{Getenv: server.Getenv, Attempts: 1}
 	return s
 }
@@ -236,7 +238,7 @@ func TestBucket(t *testing.T) {
 	server.Put(t, "prod/b.gz", gzipped(t, clustertest.SnapshotAt(t, 5)))
 	for key, want := range map[string]string{"prod": "a", "prod/": "a", "prod/b.gz": "b.gz", "pro": ""} {
 		listing, err := inBucket(t, server, key).List(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		if got, err := listing.Newest(t.Context(), time.Now(), func() {}); err != nil || got.File.Name != want {
 			t.Errorf("%q: %+v, %v; want %q", key, got, err, want)
 		}
@@ -248,7 +250,7 @@ func TestBucket(t *testing.T) {
 	}
 
 	listing, err := inBucket(t, server, "prod").List(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	var requests atomic.Int32
 	server.SetHook(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		switch requests.Add(1) {
@@ -264,9 +266,10 @@ func TestBucket(t *testing.T) {
 		}
 	})
 	r, _, _, err := listing.Opener("a")(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 	got, err := io.ReadAll(r)
-	must(t, err, r.Close())
+	require.NoError(t, err)
+	require.NoError(t, r.Close())
 	if !bytes.Equal(got, high) || requests.Load() != 3 {
 		t.Errorf("%d of %d bytes in %d requests", len(got), len(high), requests.Load())
 	}
@@ -290,13 +293,14 @@ func TestSnapshotsInASubfolderAreNotAnEmptyLocation(t *testing.T) {
 		"none/logs/log": bytes.Repeat([]byte("done\n"), minDatabase),
 	} {
 		server.Put(t, path, data)
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, path)), 0o700), os.WriteFile(filepath.Join(dir, path), data, 0o600))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, path)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, path), data, 0o600))
 	}
-	must(t, os.Symlink(".", dir+"/none/loop"))
+	require.NoError(t, os.Symlink(".", dir+"/none/loop"))
 	for top, folder := range map[string]string{"ours": "ours/prod/", "deep": "deep/2026/03/01/", "none": ""} {
 		for _, s := range []*Source{Local(dir + "/" + top), inBucket(t, server, top)} {
 			listing, err := s.List(t.Context())
-			must(t, err)
+			require.NoError(t, err)
 			if got, err := listing.Newest(t.Context(), time.Now(), func() {}); folder != "" {
 				exittest.WantRefusal(t, err, exit.Unusable, "snapshot-in-subfolder", folder)
 			} else if err != nil || got.File.Name != "" {
@@ -312,7 +316,7 @@ func TestOnlyANewerFileThatCannotBeReadStopsARestore(t *testing.T) {
 		server := s3test.Start(t)
 		newest := func() (Choice, error) {
 			listing, err := inBucket(t, server, "prod/").List(t.Context())
-			must(t, err)
+			require.NoError(t, err)
 			return listing.Newest(t.Context(), time.Now(), func() {})
 		}
 		server.SetHook(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
