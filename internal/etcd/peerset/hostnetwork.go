@@ -20,7 +20,7 @@ func (f *Finder) hostNetwork(p discovery.Provider) discovery.Provider {
 	if !f.Pod || err != nil || !strings.Contains(source.Hostname()+".", ".svc.") {
 		return p
 	}
-	return hinted{p, cmp.Or(f.ResolvConf, "/etc/resolv.conf")}
+	return hinted{p, cmp.Or(f.ResolvConf, systemResolvConf)}
 }
 
 type hinted struct {
