@@ -18,6 +18,7 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/count"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+	"github.com/etcdinit/etcdinit/internal/base/dnscache"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
@@ -100,6 +101,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	if err != nil {
 		return nil, resolve.AsError(err, "looking for: "+p.host)
 	}
+	ctx, trace := dnscache.WithTrace(ctx)
 	hosts, err := pass.Hosts(ctx, []string{p.host})
 	if err != nil {
 		if e, ok := errors.AsType[*discovery.Error](err); ok && p.env.Pod {
@@ -108,7 +110,22 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		}
 		return nil, err
 	}
-	name := hosts[p.host]
+	peers, err := p.peers(ctx, pass, hosts[p.host])
+	if n := p.env.Size; err == nil && n > 0 && len(peers) > n {
+		err = discovery.Check(peers, n)
+	}
+	if err == nil {
+		return peers, nil
+	}
+	e := resolve.AsError(err)
+	if e.Kind == discovery.Unusable || len(e.Seen) > 0 {
+		e.Hints = dnscache.Hints(trace.Cache(), e.Hints)
+	}
+	return nil, e
+}
+
+// peers makes the peers from the addresses of the source's name.
+func (p *provider) peers(ctx context.Context, pass *resolve.Pass, name resolve.Host) ([]discovery.Peer, error) {
 	addrs := name.Addrs
 	if n := p.env.Size; len(addrs) < n {
 		e := &discovery.Error{
@@ -191,7 +208,7 @@ func (p *provider) reverse(ctx context.Context, pass *resolve.Pass, addrs []neti
 	}
 	return nil, &discovery.Error{
 		Kind: discovery.Retry, Msg: fmt.Sprintf("no reverse name for %d of %d addresses", len(unnamed), len(addrs)), Details: details,
-		Hints: []string{"if some members never get a PTR record, " + byAddressHint},
+		Hints: dnscache.Hints(negative.Cache, []string{"if some members never get a PTR record, " + byAddressHint}),
 	}
 }
 
@@ -229,7 +246,7 @@ func (p *provider) byName(
 	}
 	byHost := map[string]discovery.Peer{}
 	for _, a := range addrs {
-		name, err := p.choose(a, targets(found[a]), hosts)
+		name, err := p.choose(a, found[a], hosts)
 		if err != nil {
 			return nil, err
 		}
@@ -262,7 +279,8 @@ func (p *provider) byName(
 
 // choose takes the name that leads back to the address; if there are several, the one below
 // the source's own name.
-func (p *provider) choose(a netip.Addr, names []string, hosts map[string]resolve.Host) (string, error) {
+func (p *provider) choose(a netip.Addr, ptr resolve.Answer, hosts map[string]resolve.Host) (string, error) {
+	names := targets(ptr)
 	back := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(hosts[name].Addrs, a) })
 	if len(back) > 1 {
 		below := slices.DeleteFunc(slices.Clone(back), func(name string) bool { return !strings.HasSuffix(name, "."+p.host) })
@@ -279,7 +297,7 @@ func (p *provider) choose(a netip.Addr, names []string, hosts map[string]resolve
 			Kind:    discovery.Retry,
 			Msg:     fmt.Sprintf("the reverse name of %s does not lead back to it", a),
 			Details: []string{"names: " + list},
-			Hints:   []string{byAddressHint},
+			Hints:   dnscache.Hints(ptr.Cache, []string{byAddressHint}),
 		}
 	}
 	return "", &discovery.Error{

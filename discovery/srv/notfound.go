@@ -7,11 +7,13 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+	"github.com/etcdinit/etcdinit/internal/base/dnscache"
 )
 
 // notFound is the error for a search that has chosen no name.
@@ -46,10 +48,10 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 		return &discovery.Error{
 			Kind: discovery.Retry, Negative: true, Msg: "this node's address is not in the SRV records of " + s.searched[foreign].answer.Name,
 			Details: details,
-			Hints: []string{
+			Hints: dnscache.Hints(s.searched[foreign].answer.Cache, []string{
 				"records below a search domain count only with this node's address: add this node's record, or write the full domain",
 				"behind NAT, set --self-ip to this node's address in the records",
-			},
+			}),
 		}
 	}
 	var e *discovery.Error
@@ -60,6 +62,11 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	}
 	if e.Kind == discovery.Retry {
 		e.Hints = slices.Concat(e.Hints, s.emptyHints(ctx, pass))
+	}
+	if !s.pod && !strings.Contains(written.domain, ".") { // The records of a short name are below a search domain.
+		for _, c := range s.searched {
+			e.Hints = dnscache.Hints(c.answer.Cache, e.Hints)
+		}
 	}
 	return e
 }
@@ -133,7 +140,7 @@ func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
 			fmt.Sprintf("'%s' has no records (%s)", a.Name, a.Summary()),
 			fmt.Sprintf("'%s' has %d", other.Name, len(other.Records)),
 		},
-		Hints: []string{"change etcd's peer TLS configuration, or the records"},
+		Hints: dnscache.Hints(a.Cache, []string{"change etcd's peer TLS configuration, or the records"}),
 	}
 }
 

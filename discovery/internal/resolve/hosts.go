@@ -75,13 +75,13 @@ func mergeHosts(names []string, hosts []Host, errs []*discovery.Error) (map[stri
 		}
 		affected[problem] = append(affected[problem], names[i])
 		all.AtDeadline = cmp.Or(err.AtDeadline, all.AtDeadline)
-		if doubled(names[i]) {
-			all.Hints = append(all.Hints, names[i]+" repeats its domain: add the missing trailing dot in the zone file")
-		}
 		for _, h := range err.Hints {
 			if !slices.Contains(all.Hints, h) {
 				all.Hints = append(all.Hints, h)
 			}
+		}
+		if doubled(names[i]) {
+			all.Hints = append(all.Hints, names[i]+" repeats its domain: add the missing trailing dot in the zone file")
 		}
 	}
 	switch len(failed) {
@@ -172,6 +172,7 @@ func (p *Pass) askHost(ctx context.Context, name string) (Host, *discovery.Error
 	var asked []string
 	for i, other := range answers {
 		a.Minimum = max(a.Minimum, other.Minimum)
+		a.Cache = cmp.Or(a.Cache, other.Cache)
 		asked = append(asked, dns.TypeToString[types[i]])
 	}
 	e := a.Negative()

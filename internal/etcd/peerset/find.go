@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"strconv"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dnscache"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -36,7 +38,8 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 	var mismatch error // from the last complete answer
 	var last Set
 	for {
-		peers, err := f.awaitPeers(ctx, provider, func() { mismatch = nil })
+		traced, trace := dnscache.WithTrace(ctx)
+		peers, err := f.awaitPeers(traced, provider, func() { mismatch = nil })
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.Canceled):
 			return Set{}, err
@@ -46,7 +49,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			return Set{}, err
 		}
 		last = Set{Peers: peers, Self: -1}
-		found, err := f.matchNew(peers)
+		found, err := f.matchNew(peers, trace.Cache())
 		if err == nil {
 			return found, nil
 		}
@@ -57,7 +60,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			seen := exit.Describe(err).WithoutAdvice() // The wait adds the hints if it lasts.
 			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", seen.String()))
 		}
-		found, mismatch, err = f.watchOwnAddresses(ctx, peers, err)
+		found, mismatch, err = f.watchOwnAddresses(ctx, peers, trace.Cache(), err)
 		switch {
 		case mismatch == nil:
 			return found, nil
@@ -82,7 +85,9 @@ func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 // watchOwnAddresses waits for this host to get an address that matches a peer, until the next lookup
 // is due. It returns the entry. Otherwise it returns the last mismatch, with the cause if the time is
 // over.
-func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, mismatch error) (found Set, last, over error) {
+func (f *Finder) watchOwnAddresses(
+	ctx context.Context, peers []discovery.Peer, cache netip.Addr, mismatch error,
+) (found Set, last, over error) {
 	interval := RecheckAfter(discovery.MaxTTL(peers))
 	again := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
 	for time.Now().Before(again) {
@@ -92,7 +97,7 @@ func (f *Finder) watchOwnAddresses(ctx context.Context, peers []discovery.Peer, 
 			return Set{}, mismatch, err
 		}
 		var err error
-		if found, err = f.matchNew(peers); err == nil {
+		if found, err = f.matchNew(peers, cache); err == nil {
 			return found, nil, nil
 		}
 		mismatch = err

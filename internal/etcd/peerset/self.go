@@ -1,22 +1,33 @@
 package peerset
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/dnscache"
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
 // matchNew finds the entry of a node without data. Only its addresses and its settings identify it.
-func (f *Finder) matchNew(peers []discovery.Peer) (Set, error) {
+func (f *Finder) matchNew(peers []discovery.Peer, cache netip.Addr) (Set, error) {
 	found, err := f.Match(peers)
 	if err != nil {
-		return Set{}, err
+		return Set{}, withCacheHint(err, cache)
 	}
-	return found, f.CheckSwapped(found)
+	err = f.CheckSwapped(found)
+	return found, withCacheHint(err, cache)
+}
+
+// withCacheHint names the DNS cache, if there is one, in the error for peers that lack this node.
+func withCacheHint(err error, cache netip.Addr) error {
+	if e, ok := errors.AsType[*discovery.Error](err); ok && e.Kind == discovery.NotSelf {
+		e.Hints = dnscache.Hints(cache, e.Hints)
+	}
+	return err
 }
 
 // CheckSwapped is the error for a node whose host name is another member's.
