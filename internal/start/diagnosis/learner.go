@@ -31,7 +31,10 @@ func tooFewConnected(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
 		Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.Connected, len(c.List.Voters()), join.ConnectTimeout),
 		Details: f.connections(),
-		Hints:   []string{"check that the members resolve this peer URL to this host", "check that no firewall blocks its port"},
+		Hints: []string{
+			"check that the members resolve this peer URL to this host, and start this node again once they do",
+			"check that no firewall blocks its port",
+		},
 	}
 }
 
