@@ -1,0 +1,166 @@
+package peerset
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// CheckOwnEntry refuses a new cluster from a List whose entry for this node leads to another machine.
+// Each machine with a copy of that list would start a cluster of its own. etcd makes such a check only on an
+// empty directory, and so never on a seed. A failed lookup refuses nothing, and gives a warning.
+func (f *Finder) CheckOwnEntry(ctx context.Context, self seed.Member) (warnings []exit.Message, _ error) {
+	if !f.FromInitialCluster() || f.peersConfirm(self) {
+		return nil, nil
+	}
+	advertised := f.Etcd.AdvertisePeerURLs
+	details := []string{exit.Detail("entry", self.Name+" at "+strings.Join(self.PeerURLs, ","))}
+	if len(advertised) > 0 {
+		details = append(details, exit.Detail("advertised", strings.Join(advertised, ",")))
+	}
+	if !slices.ContainsFunc(self.PeerURLs, namesMachine) && slices.ContainsFunc(advertised, namesMachine) {
+		return []exit.Message{{
+			Msg: "initial-cluster lists this member at a URL that no other machine can reach", Details: details,
+			Note:  "Each machine with this list starts a cluster of its own.",
+			Hints: []string{listEachMachineHint},
+		}}, nil
+	}
+	oneURL := len(self.PeerURLs) == 1
+	if oneURL && f.GivenSize() == len(f.List) { // Clones share --size, so it cannot vouch for a repeated name.
+		return nil, nil
+	}
+	foreign, err := f.foreignURLs(ctx, self)
+	if len(foreign) > 0 {
+		natHint := "if the entry does lead here, as through NAT, set initial-advertise-peer-urls to its URLs"
+		if oneURL {
+			natHint = "for a single member behind NAT, set initial-advertise-peer-urls to the listed URL, or set --size 1"
+		}
+		return nil, &exit.Error{
+			Status: exit.Config, Reason: exit.ReasonConfiguration,
+			Msg:     "initial-cluster lists this member at " + foreign[0] + ", which does not lead to this machine",
+			Details: details,
+			Note:    "Each machine with this list could start a cluster of its own.",
+			Hints:   []string{listEachMachineHint, natHint},
+		}
+	}
+	if err != nil {
+		warnings = append(warnings, exit.Message{
+			Msg: "cannot check that this member's entry in initial-cluster leads to this machine", Details: append(details, err.Error()),
+		})
+	}
+	return warnings, nil
+}
+
+const listEachMachineHint = "give each machine its own name, and list each with its initial-advertise-peer-urls"
+
+// peersConfirm reports whether the barrier is check enough for the entry. It is not for an entry with
+// several URLs, which may be several machines with one name, unless a whole cluster has such entries.
+func (f *Finder) peersConfirm(self seed.Member) bool {
+	if len(self.PeerURLs) == 1 {
+		return len(f.List) > 1
+	}
+	const smallestRedundantCluster = 3
+	fewerURLs := func(m seed.Member) bool { return len(m.PeerURLs) < len(self.PeerURLs) }
+	return len(f.List) >= smallestRedundantCluster && !slices.ContainsFunc(f.List, fewerURLs)
+}
+
+// foreignURLs returns the entry's URLs that lead to no address which this node has or advertises. If there
+// are none, the error is why that is uncertain.
+func (f *Finder) foreignURLs(ctx context.Context, self seed.Member) (foreign []string, doubt error) {
+	advertised := f.Etcd.AdvertisePeerURLs
+	listed := slices.DeleteFunc(urlsOnOtherHosts(self.PeerURLs, advertised), func(url string) bool { return !namesMachine(url) })
+	if len(listed) == 0 {
+		return nil, nil
+	}
+	own, doubt := f.Addrs("")
+	own = slices.Concat(own, []netip.Addr{f.SelfIP})
+	if doubt != nil && len(self.PeerURLs) <= max(1, len(advertised)) {
+		return nil, doubt
+	}
+	// A pod's name may get its address later. etcd waits for that only if the numbers of URLs agree.
+	mayResolveLater := len(f.List) > 1 || len(self.PeerURLs) <= max(1, len(advertised))
+	var elsewhere []hostLookup
+	for _, l := range f.lookUpHosts(ctx, listed) {
+		switch {
+		case l.err != nil && (mayResolveLater || !l.denied()):
+			doubt = l.err
+		case !l.leadsTo(own):
+			elsewhere = append(elsewhere, l)
+		}
+	}
+	if len(elsewhere) == 0 {
+		return nil, doubt
+	}
+	unresolved := 0 // Each advertised name without an address may stand for one listed URL.
+	for _, a := range f.lookUpHosts(ctx, advertised) {
+		elsewhere = slices.DeleteFunc(elsewhere, func(l hostLookup) bool { return l.leadsTo(a.addrs) })
+		if a.err != nil {
+			doubt = a.err
+			unresolved++
+		}
+	}
+	if len(elsewhere) <= unresolved {
+		return nil, doubt
+	}
+	for _, l := range elsewhere {
+		foreign = append(foreign, l.url)
+	}
+	return foreign, nil
+}
+
+// namesMachine reports whether a URL means the same machine wherever it is used.
+func namesMachine(url string) bool {
+	host := hosturl.Host(url)
+	return !hosturl.Loopback(host) && !hosturl.Wildcard(host)
+}
+
+// urlsOnOtherHosts returns the URLs whose hosts are not those of the known URLs.
+func urlsOnOtherHosts(urls, known []string) []string {
+	host := func(url string) string { return hosturl.Canonical(hosturl.Host(url)) }
+	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
+		return slices.ContainsFunc(known, func(k string) bool { return host(k) == host(url) })
+	})
+}
+
+// hostLookup has the addresses of a URL's host.
+type hostLookup struct {
+	url   string
+	addrs []netip.Addr
+	err   error
+}
+
+func (f *Finder) lookUpHosts(ctx context.Context, urls []string) []hostLookup {
+	all := make([]hostLookup, len(urls))
+	var lookups panics.Group
+	for i, url := range urls {
+		lookups.Go(func() {
+			addrs, err := f.resolver()(ctx, "ip", hosturl.Host(url))
+			all[i] = hostLookup{url: url, addrs: addrs, err: err}
+		})
+	}
+	lookups.Wait()
+	return all
+}
+
+// denied reports whether a name server has answered that the host has no address.
+func (l hostLookup) denied() bool {
+	failure, ok := errors.AsType[*net.DNSError](l.err)
+	return ok && failure.IsNotFound
+}
+
+// leadsTo reports whether the host has one of the addresses, or a loopback address, as Debian gives a
+// machine's own name.
+func (l hostLookup) leadsTo(addrs []netip.Addr) bool {
+	bare := func(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+	return slices.ContainsFunc(l.addrs, func(a netip.Addr) bool {
+		return a.IsLoopback() || slices.ContainsFunc(addrs, func(b netip.Addr) bool { return bare(a) == bare(b) })
+	})
+}
