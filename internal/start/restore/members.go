@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -17,6 +18,8 @@ type Settings struct {
 	Size     int          // the value of --size, or 0 if it is not set
 	// NamedFile means that the operator has named one snapshot, and not a location.
 	NamedFile bool
+	// DefaultList means that List replaces etcd's default list, whose URL the snapshot may have for this node.
+	DefaultList bool
 }
 
 // Origin is where the members of a restored cluster come from.
@@ -51,11 +54,11 @@ func (s Settings) ReadsFirst() bool {
 // it. "Who the members are" in docs/design/restore.md has the gaps that remain.
 func (s Settings) Members(snapshot Recorded) Members {
 	started := snapshot.Started()
-	self := indexOf(started, s.Self)
+	self := s.indexOfSelf(started)
 	several := len(s.List) > 1
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
 	all := Distinct(snapshot.Members)
-	hadPeers := len(all) > 1 && indexOf(all, s.Self) >= 0
+	hadPeers := len(all) > 1 && s.indexOfSelf(all) >= 0
 	switch {
 	case s.Size == len(s.List), s.DescribesNewCluster() && s.NamedFile:
 		// The operator has confirmed the list. This is how --size 1 restores alone.
@@ -77,6 +80,13 @@ func (s Settings) Members(snapshot Recorded) Members {
 	}
 	// This node had peers, but they are unknown. It needs a complete list, or --size 1.
 	return Members{Origin: Nobody}
+}
+
+func (s Settings) indexOfSelf(recorded []seed.Member) int {
+	if i := indexOf(recorded, s.Self); i >= 0 || !s.DefaultList {
+		return i
+	}
+	return indexOf(recorded, seed.Member{PeerURLs: []string{etcdconf.DefaultPeerURL}})
 }
 
 // Fit reports whether --size, if it is set, is the number of the members.

@@ -63,7 +63,7 @@ func CheckSize(node agent.Node) error {
 			"set --size or ETCDINIT_SIZE to the number of members")
 	case !o.FromInitialCluster() || o.Size == len(o.List):
 		return nil
-	case node.Etcd.InitialCluster != "":
+	case node.Etcd.HasList():
 		return node.Etcd.CheckInitialAlone(o.Size)
 	default:
 		return NoSource(node.Etcd)
