@@ -21,7 +21,7 @@ func (f *Facts) Renamed(discovered []string) exit.Message {
 			exit.Detail("discovered", strings.Join(discovered, ",")),
 		},
 		Note:     "The stored URL must lead to this machine until the member is moved.",
-		Hints:    []string{"to move the member to the new name, run this while the cluster is healthy:"},
+		Hints:    []string{"to move the member to the new name, run this while the cluster is healthy, and then restart this member:"},
 		Commands: []string{fixcmd.Update(f.Commands.Etcdctl(f.storedEndpoints()), s.MemberID.String(), discovered)},
 	}
 	if f.Etcd.PeerTLS.CertFile != "" {
