@@ -91,7 +91,7 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	if since == 0 {
 		t.firstTraffic = nil
 	}
-	if since == 0 || now-since >= t.node.ReplaceAfter { // at the first poll, and again before the removal
+	if since == 0 || now-since >= t.node.ReplaceAfter { // at the first poll and the last
 		t.Cause = t.trackTraffic(ctx)
 		if t.Cause.Exists() {
 			return
