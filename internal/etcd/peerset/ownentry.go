@@ -80,40 +80,35 @@ func (f *Finder) foreignURLs(ctx context.Context, self seed.Member) (foreign []s
 	if len(listed) == 0 {
 		return nil, nil
 	}
-	own, doubt := f.Addrs("")
-	own = slices.Concat(own, []netip.Addr{f.SelfIP})
-	if doubt != nil && len(self.PeerURLs) <= max(1, len(advertised)) {
-		return nil, doubt
+	// etcd never accepts more URLs than are advertised, so those get no benefit of the doubt.
+	surplus := len(self.PeerURLs) > max(1, len(advertised))
+	own, err := f.Addrs("")
+	if err != nil && !surplus {
+		return nil, err
 	}
-	// A pod's name may get its address later. etcd waits for that only if the numbers of URLs agree.
-	mayResolveLater := len(f.List) > 1 || len(self.PeerURLs) <= max(1, len(advertised))
+	own = slices.Concat(own, []netip.Addr{f.SelfIP})
 	var elsewhere []hostLookup
 	for _, l := range f.lookUpHosts(ctx, listed) {
 		switch {
-		case l.err != nil && (mayResolveLater || !l.denied()):
-			doubt = l.err
-		case !l.leadsTo(own):
+		case l.leadsTo(own):
+		case l.err == nil, l.denied() && surplus && len(f.List) == 1:
 			elsewhere = append(elsewhere, l)
+		default: // A pod's name may get its address only later.
+			doubt = l.err
 		}
 	}
-	if len(elsewhere) == 0 {
-		return nil, doubt
-	}
-	unresolved := 0 // Each advertised name without an address may stand for one listed URL.
-	for _, a := range f.lookUpHosts(ctx, advertised) {
-		elsewhere = slices.DeleteFunc(elsewhere, func(l hostLookup) bool { return l.leadsTo(a.addrs) })
-		if a.err != nil {
-			doubt = a.err
-			unresolved++
+	if len(elsewhere) > 0 && !surplus {
+		for _, a := range f.lookUpHosts(ctx, advertised) {
+			if a.err != nil {
+				return nil, a.err
+			}
+			elsewhere = slices.DeleteFunc(elsewhere, func(l hostLookup) bool { return l.leadsTo(a.addrs) })
 		}
-	}
-	if len(elsewhere) <= unresolved {
-		return nil, doubt
 	}
 	for _, l := range elsewhere {
 		foreign = append(foreign, l.url)
 	}
-	return foreign, nil
+	return foreign, doubt
 }
 
 // namesMachine reports whether a URL means the same machine wherever it is used.
@@ -156,11 +151,10 @@ func (l hostLookup) denied() bool {
 	return ok && failure.IsNotFound
 }
 
-// leadsTo reports whether the host has one of the addresses, or a loopback address, as Debian gives a
-// machine's own name.
+// leadsTo reports whether the host has one of the addresses. Any loopback or link-local address counts too,
+// because a machine's own name may have one that its list of addresses omits.
 func (l hostLookup) leadsTo(addrs []netip.Addr) bool {
-	bare := func(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 	return slices.ContainsFunc(l.addrs, func(a netip.Addr) bool {
-		return a.IsLoopback() || slices.ContainsFunc(addrs, func(b netip.Addr) bool { return bare(a) == bare(b) })
+		return !a.IsGlobalUnicast() || slices.ContainsFunc(addrs, func(b netip.Addr) bool { return a.Unmap() == b.Unmap() })
 	})
 }
