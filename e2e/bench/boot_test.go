@@ -27,28 +27,38 @@ func BenchmarkBoot(b *testing.B) {
 			urls = "addresses"
 		}
 		b.Run(fmt.Sprintf("etcd=%s/urls=%s/heartbeat=%dms", o.version, urls, o.heartbeat), func(b *testing.B) {
-			c := newCluster(b, 3, o)
-			bin.compare(b, func(etcdinit string) sample {
-				defer c.wipe(c.members...)
-				began := time.Now()
-				c.boot(etcdinit)
-				return took(time.Since(began))
-			}, variant{"stock", func() sample {
-				defer c.wipe(c.members...)
-				began := time.Now()
-				for _, h := range c.members {
-					c.startStock(h, "new")
-				}
-				c.Healthy(c.members...)
-				return took(time.Since(began))
-			}})
+			newCluster(b, 3, o).compareBoots(bin, 0)
 		})
 	}
+	// Stock members wait for each other only if they start together.
+	b.Run("etcd="+lab.Newest+"/apart=300ms", func(b *testing.B) {
+		newCluster(b, 3, options{version: lab.Newest, heartbeat: 100}).compareBoots(bin, 300*time.Millisecond)
+	})
 }
 
-// BenchmarkBootWithCorruptCheck is BenchmarkBoot with etcd's initial corruption check, as kubespray sets
-// it. etcdinit runs as the prefix of stock etcd's command line.
-func BenchmarkBootWithCorruptCheck(b *testing.B) {
+// compareBoots starts the members the given time apart, and measures from the last start.
+func (c *cluster) compareBoots(bin binaries, apart time.Duration) {
+	c.b.Helper()
+	measure := func(start func(h *lab.Host)) sample {
+		defer c.wipe(c.members...)
+		lastStart := time.Now().Add(time.Duration(len(c.members)-1) * apart)
+		c.Each(c.members, func(h *lab.Host) {
+			<-time.After(time.Duration(slices.Index(c.members, h)) * apart)
+			start(h)
+		})
+		c.Healthy(c.members...)
+		return took(time.Since(lastStart))
+	}
+	bin.compare(c.b, func(etcdinit string) sample {
+		return measure(func(h *lab.Host) { c.start(etcdinit, h) })
+	}, variant{"stock", func() sample {
+		return measure(func(h *lab.Host) { c.startStock(h, "new") })
+	}})
+}
+
+// BenchmarkBootWithExec is BenchmarkBoot with "etcdinit exec" before stock etcd's command line. That line has
+// the initial corruption check, as kubespray's does, which neither variant runs at a first boot.
+func BenchmarkBootWithExec(b *testing.B) {
 	bin := build(b)
 	for _, version := range lab.Since("3.5") {
 		check := "--feature-gates=InitialCorruptCheck=true"
