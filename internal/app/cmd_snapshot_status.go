@@ -31,15 +31,17 @@ func (a *app) snapshotStatusCommand() command {
 	return command{
 		name:      "status",
 		usage:     "check a snapshot and print a summary",
-		argsUsage: "FILE",
+		argsUsage: "[FILE]",
 		description: `Reads the whole file and verifies the checksum at its end. Prints the revision,
 size, etcd version, alarms and members. If the file is truncated, damaged or not a
 snapshot, the exit status is 40.
 
 FILE may also be a URL, a directory or s3://bucket/prefix. In a location, the
-snapshot that a restore would choose is checked. A download or a file packed with
+snapshot that a restore would choose is checked. A download or a file in the format
 age, gzip, zstd or zip needs room for a temporary copy in $TMPDIR, by default
 /var/tmp or else /tmp.
+
+` + defaultLocationHelp + `
 
    etcdctl snapshot save backup.db
    etcdinit snapshot status backup.db

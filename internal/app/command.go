@@ -167,7 +167,8 @@ func (a *app) build(cmd command, fullName string) *cli.Command {
 		a.obeyLogFormat()
 		return exit.UsageWithHints(err.Error(), suggestFlag(err, built, cmd.flagHints), suggestUnit(err, built), seeHelp(fullName))
 	}
-	if cmd.run == nil {
+	if cmd.run == nil { // A group of commands always prints its whole help.
+		built.Flags = append(built.Flags, helpAllFlag())
 		return built
 	}
 	built.Action = func(c *cli.Context) error {

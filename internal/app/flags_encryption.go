@@ -44,7 +44,7 @@ func (a *app) warnOfNoEncryption(id *encryption.Identity) {
 		if slices.ContainsFunc(a.Environ, func(kv string) bool { return strings.HasPrefix(kv, variable+"=") }) {
 			exit.Message{
 				Msg:   "the snapshot is not encrypted, because " + variable + " is set but empty",
-				Hints: []string{"give it a value, or remove it if snapshots are meant to be plain"},
+				Hints: []string{"give it a value, or remove it if snapshots are meant to be unencrypted"},
 			}.Warn(a.log)
 			return
 		}

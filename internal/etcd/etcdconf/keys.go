@@ -186,9 +186,9 @@ func used() []use {
 		{"peer-cert-allowed-cn", "the common `NAMES` that peers may have", func(c *Config) any { return &c.PeerTLS.AllowedCN }},
 		{"peer-cert-allowed-hostname", "the host `NAMES` that peers may have", func(c *Config) any { return &c.PeerTLS.AllowedHostname }},
 		{"peer-crl-file", "the `FILE` of revoked peer certificates", func(c *Config) any { return &c.PeerTLS.CRLFile }},
-		{"peer-skip-client-san-verification", "peers may call from any address", func(c *Config) any { return &c.PeerTLS.SkipClientSAN }},
+		{"peer-skip-client-san-verification", "peers may use any address", func(c *Config) any { return &c.PeerTLS.SkipClientSAN }},
 		{
-			"experimental-peer-skip-client-san-verification", "peers may call from any address (etcd 3.4 to 3.6)",
+			"experimental-peer-skip-client-san-verification", "peers may use any address (etcd 3.4 to 3.6)",
 			func(c *Config) any { return &c.PeerTLS.SkipClientSAN },
 		},
 		{"cipher-suites", "the TLS cipher `SUITES`", func(c *Config) any { return &c.CipherSuites }},
