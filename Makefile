@@ -47,15 +47,16 @@ cover: ## coverage of the unit tests (COVER_UNIT) and of e2e (COVER_E2E) in bin/
 
 # The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
 GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
-GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/etcd/etcdconf \
+GENERATORS := $(GENERATORS)|ReleasedChartValues|ReleasedCommandLine|ReleasedMetrics|ReleasedSourceNames
+GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/app/outputs ./internal/etcd/etcdconf \
 	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed
 
 .PHONY: generate
-generate: ## rewrite the generated files: golden files, tables in the docs, api/*.txt and the chart's copies
+generate: ## rewrite the generated files: golden files, tables in the docs, the lists in api/ and the chart's copies
 	UPDATE_GENERATED=1 $(GO) test -count=1 -run '^Test($(GENERATORS))$$' $(GENERATOR_PACKAGES)
 
 .PHONY: lint
-lint: ## golangci-lint, go mod tidy, shellcheck
+lint: ## golangci-lint, go mod tidy, shellcheck, flake8, mypy
 	bash .ci/run lint
 
 .PHONY: race
