@@ -16,12 +16,10 @@ func (a *app) snapshotInitCommand() command {
 	return command{
 		name:      "init",
 		usage:     "create the directory for snapshots, and test a write",
-		argsUsage: "[DIRECTORY]",
+		argsUsage: "DIRECTORY",
 		description: `Creates the directory if it is missing, and checks that this user can write to it.
 Run it once, as the user that saves, while the right volume is mounted. No other
 command creates the directory, because a missing one means a wrong volume.
-
-` + defaultLocationHelp + `
 
    etcdinit snapshot init /backup/etcd
 
