@@ -76,7 +76,9 @@ func (f *Finder) peersConfirm(self seed.Member) bool {
 // are none, the error is why that is uncertain.
 func (f *Finder) foreignURLs(ctx context.Context, self seed.Member) (foreign []string, doubt error) {
 	advertised := f.Etcd.AdvertisePeerURLs
-	listed := slices.DeleteFunc(urlsOnOtherHosts(self.PeerURLs, advertised), func(url string) bool { return !namesMachine(url) })
+	listed := slices.DeleteFunc(slices.Clone(self.PeerURLs), func(url string) bool {
+		return !namesMachine(url) || hosturl.Share(advertised, []string{url})
+	})
 	if len(listed) == 0 {
 		return nil, nil
 	}
@@ -102,7 +104,7 @@ func (f *Finder) foreignURLs(ctx context.Context, self seed.Member) (foreign []s
 			if a.err != nil {
 				return nil, a.err
 			}
-			elsewhere = slices.DeleteFunc(elsewhere, func(l hostLookup) bool { return l.leadsTo(a.addrs) })
+			elsewhere = slices.DeleteFunc(elsewhere, func(l hostLookup) bool { return samePort(l.url, a.url) && l.leadsTo(a.addrs) })
 		}
 	}
 	for _, l := range elsewhere {
@@ -117,12 +119,10 @@ func namesMachine(url string) bool {
 	return !hosturl.Loopback(host) && !hosturl.Wildcard(host)
 }
 
-// urlsOnOtherHosts returns the URLs whose hosts are not those of the known URLs.
-func urlsOnOtherHosts(urls, known []string) []string {
-	host := func(url string) string { return hosturl.Canonical(hosturl.Host(url)) }
-	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
-		return slices.ContainsFunc(known, func(k string) bool { return host(k) == host(url) })
-	})
+func samePort(a, b string) bool {
+	first, _ := hosturl.Split(a) // Both are from a configuration that was parsed.
+	second, _ := hosturl.Split(b)
+	return first.Port == second.Port
 }
 
 // hostLookup has the addresses of a URL's host.

@@ -1,6 +1,7 @@
 package peerset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -37,6 +38,7 @@ func TestCheckOwnEntry(t *testing.T) {
 	const clones = "a=192.0.2.1,a=192.0.2.2,a=192.0.2.3"
 	for name, tt := range map[string]struct {
 		list, advertised, selfIP string
+		advertisedPort           string
 		size                     int
 		unreadableAddrs          bool
 
@@ -55,6 +57,7 @@ func TestCheckOwnEntry(t *testing.T) {
 		"two of three share a name":      {list: "a=here,a=other,b=b", refuses: true},
 		"two of four share a name":       {list: "a=here,a=other,b=b,c=c", refuses: true},
 		"two pairs of clones":            {list: "a=here,a=other,b=b,b=c", refuses: true},
+		"a copy with another port":       {list: "a=other", advertised: "other", advertisedPort: "2379", refuses: true},
 		"another machine's list":         {list: "a=other", advertised: "192.0.2.1", refuses: true},
 
 		"own address":                {list: "a=192.0.2.1"},
@@ -87,7 +90,7 @@ func TestCheckOwnEntry(t *testing.T) {
 			t.Parallel()
 			etcd := &etcdconf.Config{InitialCluster: regexp.MustCompile(`=([^,]+)`).ReplaceAllString(tt.list, "=http://${1}:2380")}
 			if tt.advertised != "" {
-				etcd.AdvertisePeerURLs = []string{"http://" + tt.advertised + ":2380"}
+				etcd.AdvertisePeerURLs = []string{"http://" + tt.advertised + ":" + cmp.Or(tt.advertisedPort, "2380")}
 			}
 			list, err := etcd.InitialMembers()
 			require.NoError(t, err)

@@ -4,22 +4,39 @@ import (
 	"context"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/panics"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
-// checkOwnEntryBefore refuses to begin a new, empty cluster from an initial-cluster that lists this node at
-// another machine. A node that only waits is not refused, because a running cluster may yet take it in.
-func (a *agent) checkOwnEntryBefore(ctx context.Context, out decision.Outcome) error {
+// startOwnEntryCheck checks before a new, empty cluster that initial-cluster does not list this node at
+// another machine. The lookups run in the background until ctx ends, so that the node can listen for a running
+// cluster meanwhile. A node that only waits is not checked, because such a cluster may yet take it in.
+func (a *agent) startOwnEntryCheck(ctx context.Context, out decision.Outcome) (result func() error) {
 	if a.bootstrap.ownEntryChecked || out.Step == decision.StepWait || a.isRecovery() || !a.startsEmptyCluster(out) {
-		return nil
+		return func() error { return nil }
 	}
-	if deadline, limited := ctx.Deadline(); limited { // The bootstrap needs time after an expired lookup.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+	finder := a.finder()
+	self := a.plan.Self
+	var check panics.Group
+	var warnings []exit.Message
+	var err error
+	check.Go(func() {
+		lookups, cancel := withHalfTheTime(ctx) // The bootstrap needs time after an expired lookup.
 		defer cancel()
+		warnings, err = finder.CheckOwnEntry(lookups, self)
+	})
+	return func() error {
+		check.Wait()
+		a.warnOfAll(warnings)
+		a.bootstrap.ownEntryChecked = err == nil
+		return err
 	}
-	warnings, err := a.finder().CheckOwnEntry(ctx, a.plan.Self)
-	a.warnOfAll(warnings)
-	a.bootstrap.ownEntryChecked = err == nil
-	return err
+}
+
+func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, limited := ctx.Deadline(); limited {
+		return context.WithTimeout(ctx, time.Until(deadline)/2)
+	}
+	return context.WithCancel(ctx)
 }

@@ -28,6 +28,8 @@ func TestForecast(t *testing.T) {
 		source        = func(n *Node) { n.Policy.FromInitialCluster = false }
 		mistake       = func(n *Node) { n.RefusesEmpty = true }
 		wrongURL      = func(n *Node) { n.WrongClientURL = "the certificate lacks the name" }
+		foreignEntry  = func(n *Node) { n.ForeignEntry = "another machine" }
+		slowEntry     = func(n *Node) { n.UncheckedEntry = "a slow lookup" }
 		noBarrier     = func(n *Node) { n.Policy.NoBarrier = true }
 		size          = func(size int) func(*Node) { return func(n *Node) { n.Size = size } }
 		removed       = func(count int) func(*Node) { return func(n *Node) { n.Snapshot.Removed = count } }
@@ -93,6 +95,9 @@ func TestForecast(t *testing.T) {
 		"shrunk to one":                {"a", "abc", changes{removed(2)}, wait, empty3, "", ""},
 		"tolerated mistake":            {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
 		"tolerated mistake, restore":   {"abc", "abc", changes{restores, mistake}, stop, restored3, "", ""},
+		"foreign entry":                {"abc", "a", changes{replaces, foreignEntry}, replace, "stop (20); cause: another machine", "", ""},
+		"foreign entry, restore":       {"a", "a", changes{restores, foreignEntry}, restored1, restored1, "", ""},
+		"unchecked entry":              {"abc", "a", changes{slowEntry}, stop, "not known; cause: a slow lookup", StartsAlone, "initial-cluster"},
 		"no barrier":                   {"abc", "abc", changes{noBarrier}, unchecked, unchecked, "", ""},
 		"wrong settings": {
 			"abc", "abc", changes{func(n *Node) { n.Early = Outcome{Action: Stop, Status: exit.Config} }}, "stop (20)", "stop (20)", "", "",

@@ -63,6 +63,9 @@ func CheckSize(node agent.Node) error {
 			"set --size or ETCDINIT_SIZE to the number of members")
 	case !o.FromInitialCluster() || o.Size == len(o.List):
 		return nil
+	case node.Etcd.IgnoresDefaultList():
+		return exit.UsageWithHints(fmt.Sprintf("initial-cluster has etcd's default value, but the size is %d", o.Size),
+			"list all members in it, or set a discovery source")
 	case node.Etcd.HasList():
 		return node.Etcd.CheckInitialAlone(o.Size)
 	default:
