@@ -296,9 +296,20 @@ func (h *Host) Listen(addr string) net.Listener {
 // ListenPacket opens a UDP socket on this host.
 func (h *Host) ListenPacket(addr string) net.PacketConn {
 	h.lab.t.Helper()
+	return h.listenPacket("udp", addr)
+}
+
+// ListenUnixgram opens a Unix datagram socket on this host. A name that begins with @ needs no file.
+func (h *Host) ListenUnixgram(name string) net.PacketConn {
+	h.lab.t.Helper()
+	return h.listenPacket("unixgram", name)
+}
+
+func (h *Host) listenPacket(network, addr string) net.PacketConn {
+	h.lab.t.Helper()
 	var conn net.PacketConn
 	h.lab.must(h.ns.do(func() (err error) {
-		conn, err = (&net.ListenConfig{}).ListenPacket(h.lab.ctx, "udp", addr)
+		conn, err = (&net.ListenConfig{}).ListenPacket(h.lab.ctx, network, addr)
 		return err
 	}))
 	h.lab.t.Cleanup(func() { _ = conn.Close() }) // the test may have closed it
