@@ -131,6 +131,7 @@ before_the_prefix() {
 	[ "$kind" != kubespray ] || backups=$(commands root-backups)
 	put before
 	sh_every "$(block docs/install-systemd.md deb)"
+	[ "$kind" = kubeadm ] || sh_every "$(commands file)"
 	healthy
 	saw "$1"
 	for n in "${machines[@]}"; do
@@ -196,8 +197,7 @@ lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
 for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm procedures}; do
 	page=docs/hosts/README.md
 	[ "$kind" != kubeadm ] || page=docs/hosts/kubeadm.md
-	: >"$ran"
 	"with_$kind"
 	stop_machines
-	[ "$kind" != kubeadm ] || complete "$page" # TestReadmeCommandsAreRun covers the other page.
 done
+[ -n "${ETCDINIT_HOSTS_ONLY-}" ] || complete docs/hosts/kubeadm.md # TestReadmeCommandsAreRun covers the other page.

@@ -73,24 +73,30 @@ outdated_list() {
 	step "$kind: an outdated list is reported"
 }
 
-# go_back: backup.md's test of the restore, from S3 with encryption. It first lacks the key, and is undone.
+# move_aside: the first two steps of going back to the newest snapshot in S3.
+move_aside() {
+	sh_every "$(block docs/backup.md choose | sed "s|^SNAPSHOT=.*|SNAPSHOT=$bucket|")"
+	sh_every 'systemctl stop etcd'
+	sh_every "$(block docs/backup.md aside)"
+}
+
+# go_back: backup.md's test of the restore, from S3 with encryption. It first loses the key, and is undone.
 go_back() {
 	local id n=${machines[0]}
 	s3_with_encryption
 	put unsaved
 	id=$(cluster_id "$n")
-	sh_every "echo ETCDINIT_RESTORE_SNAPSHOT=$bucket >>/etc/etcd/etcdinit.env; systemctl stop etcdinit-snapshot.timer etcd"
-	sh_every "$(block docs/backup.md aside)"
+	move_aside
 	sh_every 'mv /etc/etcd/backup-key.txt /srv/; systemctl start --no-block etcd'
 	until_ok 60 "the missing key" on_any log backup-key.txt
-	sh_every 'systemctl stop etcd; cd /var/lib/etcd; [ ! -e default ] || mv default unused; mv before-restore-* default'
+	sh_every 'systemctl stop etcd; cd /var/lib/etcd/default; mv member.before-restore-*/* .'
 	sh_every 'mv /srv/backup-key.txt /etc/etcd/; systemctl start etcd'
+	sh_every "$(block docs/backup.md resume)"
 	healthy
 	has unsaved
 	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
 
-	sh_every 'systemctl stop etcd'
-	sh_every "$(block docs/backup.md aside)"
+	move_aside
 	sh_every 'systemctl start etcd'
 	healthy
 	has only-in-s3
@@ -135,9 +141,14 @@ with_autobase() {
 	start_over /etc/etcd/etcd.conf
 }
 
-# start_over FILE: after the page's commands, a playbook that deletes the data gets an empty cluster.
+# start_over FILE: after the page's commands, each member restarts with its data, and a playbook that deletes the data gets an empty cluster.
 start_over() {
-	sh_every "$(commands detach)"
+	local n
+	for n in "${machines[@]}"; do
+		sh_on "$n" "$(block docs/operations.md detach)"
+		sh_on "$n" 'systemctl is-active etcd; systemctl restart etcd'
+		healthy
+	done
 	has restored
 	! on "${machines[0]}" systemctl is-active etcdinit-snapshot.timer etcdinit-defrag.timer >/dev/null || fail "a timer still runs"
 	sh_every 'systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete'
@@ -151,8 +162,8 @@ start_over() {
 # adopt FILE [REPLACE-AFTER]: the page's steps, on hosts whose settings are in this file.
 adopt() {
 	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
-	start=$(commands start)
-	[ "$kind" != kubespray ] || start=$(sed 1d <<<"$start") # its etcd runs as root
+	start=$(block docs/operations.md disk)$'\n'$(commands start)
+	[ "$kind" != kubespray ] || start=${start/-o etcd /} # its etcd runs as root
 	before_the_prefix "$1"
 	for n in "${machines[@]}"; do
 		id=$(member_id "$n")

@@ -204,15 +204,15 @@ votes() { ctl 0 member list | grep "$1.*false\$"; }
 # disaster KEY: everything is gone but a snapshot, and the same service brings it back from
 # etcdctl's file. Old watches end, and leases are kept.
 disaster() {
-	local n revision lease setting=ETCDINIT_RESTORE_SNAPSHOT=/backup/etcd.db
+	local n revision lease file=/backup/etcd.db
 	revision=$(ctl 0 get "$1" -w json | jq .header.revision)
 	lease=$(ctl 0 lease grant 3600 | cut -d ' ' -f 2)
 	ctl 0 put leased kept --lease="$lease" >/dev/null
 	ctl 0 snapshot save /srv/etcd.db >/dev/null 2>&1 || fail "no snapshot can be taken"
 	every sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd/default'
 	for n in "${machines[@]}"; do
-		install -D -m 0644 "$dir/${machines[0]}/tree/srv/etcd.db" "$dir/$n/tree${setting##*=}"
-		on "$n" sh -ec "echo '$setting' >>$settings"
+		install -D -m 0644 "$dir/${machines[0]}/tree/srv/etcd.db" "$dir/$n/tree$file"
+		on "$n" sh -ec "$(block $backup restore | sed "s|$location/|$file|")"
 	done
 	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the cluster does not come back"; }
 	healthy "$1"
@@ -221,6 +221,20 @@ disaster() {
 	ctl 1 lease timetolive "$lease" --keys | grep -q leased || fail "the lease is gone"
 	every sh -ec "rm $settings; systemctl restart etcd"
 	healthy "$1"
+}
+
+# automatic_restore KEY: after the manual's steps for backups, all machines boot with empty disks, and the key is back.
+automatic_restore() {
+	local n
+	must "${machines[0]}" location
+	must "${machines[0]}" save $backup
+	for n in "${machines[@]}"; do must "$n" status $backup; done
+	set_up automatic $backup
+	every sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd/default'
+	reboot_all
+	until_ok 90 "the restore" every systemctl is-active etcd
+	healthy "$1"
+	rm -r "$dir/shared/snapshots"
 }
 
 # rebirth KEY: two of three disks are lost, and the manual's commands make a new cluster from the third.
@@ -418,6 +432,7 @@ forms() {
 		records
 		healthy $form
 		[ $form != oneshot ] || upgrade
+		[ $form != exec ] || automatic_restore $form
 		[ $form = config-file ] || heal_alone $form
 		lose_disk $unit
 		if [ $form = config-file ]; then

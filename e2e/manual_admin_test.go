@@ -1,0 +1,178 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/fakesystemd"
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
+)
+
+// admin is the manual's reader during one task, with a root shell on each machine of the site.
+type admin struct {
+	*site
+
+	t *testing.T
+}
+
+func (a *admin) read(link string) *pagetest.Section {
+	a.t.Helper()
+	return pagetest.ReadSection(a.t, link)
+}
+
+// fill replaces a placeholder, which the text must contain.
+func (a *admin) fill(text, placeholder, value string) string {
+	a.t.Helper()
+	require.Contains(a.t, text, placeholder)
+	return strings.ReplaceAll(text, placeholder, value)
+}
+
+// shellArgs are the arguments of env for a new shell with the setup's umask.
+func (a *admin) shellArgs(commands string) []string {
+	return []string{"-i", fakesystemd.Path, "timeout", "3m", "sh", "-ec", "umask " + a.umask + "\n" + commands}
+}
+
+func (a *admin) try(commands string, h *lab.Host) lab.Result {
+	return h.Run("env", a.shellArgs(commands)...)
+}
+
+// run runs commands on all of these hosts at the same time, and returns the first one's output. All must succeed.
+func (a *admin) run(commands string, hosts ...*lab.Host) string {
+	a.t.Helper()
+	results := make([]lab.Result, len(hosts))
+	var shells sync.WaitGroup
+	for i, h := range hosts {
+		shells.Go(func() { results[i] = a.try(commands, h) })
+	}
+	shells.Wait()
+	for i, result := range results {
+		require.Zero(a.t, result.Status, "%s: %s\n%s%s", hosts[i].Name, commands, result.Stdout, result.Stderr)
+	}
+	return results[0].Stdout
+}
+
+// await repeats commands until they succeed, and returns their output.
+func (a *admin) await(commands string, h *lab.Host) string {
+	a.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(300 * time.Millisecond) {
+		if result := a.try(commands, h); result.Status == 0 {
+			return result.Stdout
+		}
+	}
+	return a.run(commands, h)
+}
+
+// appendTo adds lines to a file, which it creates if necessary.
+func (a *admin) appendTo(file, lines string, hosts ...*lab.Host) {
+	a.t.Helper()
+	a.run(fmt.Sprintf("mkdir -p %s; cat >>%s <<'END'\n%s\nEND", path.Dir(file), file, lines), hosts...)
+}
+
+// copyFiles copies files with their owners and modes, as rsync -a does.
+func (a *admin) copyFiles(patterns string, from *lab.Host, to ...*lab.Host) {
+	a.t.Helper()
+	archive := a.run("tar -cP "+patterns, from)
+	for _, h := range to {
+		h.Write("copy.tar", archive)
+	}
+	a.run("tar -xPf copy.tar", to...)
+}
+
+// setEtcd puts lines of the form "key: value" into etcd's settings, as "Where a setting goes" describes.
+func (a *admin) setEtcd(lines string, hosts ...*lab.Host) {
+	a.t.Helper()
+	for line := range strings.SplitSeq(lines, "\n") {
+		key, value, _ := strings.Cut(line, ": ")
+		a.unsetEtcd(key, hosts...)
+		a.appendTo(a.etcdSettings, a.assignment(key)+value, hosts...)
+	}
+}
+
+func (a *admin) unsetEtcd(key string, hosts ...*lab.Host) {
+	a.t.Helper()
+	a.run(fmt.Sprintf("sed -i '/^%s/d' %s", a.assignment(key), a.etcdSettings), hosts...)
+}
+
+// assignment is what stands before a key's value in etcd's settings.
+func (a *admin) assignment(key string) string {
+	if path.Ext(a.etcdSettings) == ".yaml" {
+		return key + ": "
+	}
+	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_")) + "="
+}
+
+// asEtcdRoot puts the variables for etcdctl before the commands.
+func (a *admin) asEtcdRoot(commands string) string {
+	variables := a.read(installPage + "#etcdctl-as-root").Block("etcdctl")
+	certificates, user, _ := strings.Cut(variables, "\n")
+	if a.tls {
+		commands = certificates + "\n" + commands
+	}
+	if a.auth {
+		commands = user + "\n" + commands
+	}
+	return commands
+}
+
+func (a *admin) put(key string) {
+	a.t.Helper()
+	a.await(a.asEtcdRoot(fmt.Sprintf("etcdctl put %q value", key)), a.members[0])
+}
+
+// keys returns the keys with this prefix that a member serves.
+func (a *admin) keys(h *lab.Host, prefix string) []string {
+	a.t.Helper()
+	printed := a.await(a.asEtcdRoot(fmt.Sprintf("etcdctl get --keys-only --prefix %q", prefix)), h)
+	return strings.FieldsFunc(printed, func(r rune) bool { return r == '\n' })
+}
+
+// awaitHealthy repeats the manual's check until all members are healthy voters, and returns its table.
+func (a *admin) awaitHealthy() string {
+	a.t.Helper()
+	check := a.read(operationsPage + "#check-the-cluster").Block("check")
+	// Without a discovery source, the check also passes in the middle of a replacement, with one voter less.
+	const counted = `trap 'cat table' EXIT; %s >table; grep -q ' %[2]d of %[2]d voters' table`
+	return a.await(fmt.Sprintf(counted, check, len(a.members)), a.members[0])
+}
+
+// memberID returns the ID that the check shows beside the member's peer URL.
+func (a *admin) memberID(h *lab.Host) string {
+	a.t.Helper()
+	return a.find(`(\w+) +`+regexp.QuoteMeta(a.url(h, 2380)), a.awaitHealthy())
+}
+
+// find returns the pattern's first group in an output.
+func (a *admin) find(pattern, output string) string {
+	a.t.Helper()
+	require.Regexp(a.t, pattern, output)
+	return regexp.MustCompile(pattern).FindStringSubmatch(output)[1]
+}
+
+// restartInTurn restarts one member at a time.
+func (a *admin) restartInTurn() {
+	a.t.Helper()
+	for _, h := range a.members {
+		a.run("systemctl restart etcd", h)
+		a.awaitHealthy()
+	}
+}
+
+// restartAll reboots the whole cluster, so that no member keeps anything that is only in its memory.
+func (a *admin) restartAll() {
+	a.t.Helper()
+	for _, h := range a.members {
+		a.systemd[h].PowerOff()
+	}
+	a.boot(a.members...)
+	a.awaitHealthy()
+}

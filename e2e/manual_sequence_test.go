@@ -1,0 +1,115 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The tests in this file follow the manual for hosts: first a setup, and then one task after another.
+//
+// They do only what a page says. They fill in placeholders, shorten waits, and stand in for systemd and
+// for the package manager. If a task needs another step, the page must get that step first.
+//
+// Each task also works alone, as in -run 'TestManualOnQuickStart/full_quota'.
+
+const (
+	installPage    = "../docs/install-systemd.md"
+	unitPage       = "../docs/add-to-unit.md"
+	hostsPage      = "../docs/hosts/README.md"
+	operationsPage = "../docs/operations.md"
+	backupPage     = "../docs/backup.md"
+)
+
+// manualTask is one procedure of the manual, with the failure that calls for it.
+type manualTask struct {
+	name string
+	run  func(*admin)
+}
+
+// commonTasks run on every setup. Going back comes first, because it must work without an automatic restore.
+var commonTasks = []manualTask{
+	{"go back", (*admin).goBack},
+	{"total loss", (*admin).restoreAutomatically},
+	{"grow", (*admin).grow},
+	{"shrink", (*admin).shrink},
+	{"new name or address", (*admin).moveMember},
+	{"new password", (*admin).changePassword},
+	{"renew", (*admin).renewCertificates},
+	{"replace", (*admin).replaceMember},
+	{"lost quorum", (*admin).recoverQuorum},
+	{"full quota", (*admin).freeQuota},
+	{"upgrade", (*admin).upgradeEtcd},
+	{"leave", (*admin).leave},
+}
+
+func TestManualOnQuickStart(t *testing.T) {
+	t.Parallel()
+	followManual(t, quickStartSetup, commonTasks)
+}
+
+func TestManualOnOtherSetups(t *testing.T) {
+	t.Parallel()
+	for _, setup := range []hostSetup{productionSetup, addressesSetup, ownUnitSetup, existingClusterSetup} {
+		t.Run(setup.name, func(t *testing.T) { followManual(t, setup, commonTasks) })
+	}
+}
+
+// TestManualRareTasks runs the remaining tasks, each on a setup that needs it.
+func TestManualRareTasks(t *testing.T) {
+	t.Parallel()
+	t.Run(productionSetup.name, func(t *testing.T) {
+		followManual(t, productionSetup, []manualTask{
+			{"drill", (*admin).drill},
+			{"new CA", (*admin).changeCA},
+			{"new machine", (*admin).replaceMachine},
+		})
+	})
+	t.Run(quickStartSetup.name, func(t *testing.T) {
+		followManual(t, quickStartSetup, []manualTask{
+			{"skipped minor", (*admin).skipMinor},
+			{"defragment", (*admin).defragment},
+			{"encryption", (*admin).encrypt},
+			{"empty start", (*admin).undoEmptyStart},
+			{"authentication", (*admin).turnOnAuthentication},
+			{"restore", (*admin).restoreByHand},
+		})
+	})
+	t.Run(existingClusterSetup.name, func(t *testing.T) {
+		followManual(t, existingClusterSetup, []manualTask{{"move to DNS", (*admin).moveToDNS}})
+	})
+}
+
+// followManual sets up a cluster, and runs the tasks until one fails. After each task, all members
+// must survive a restart, and have the keys from before it.
+func followManual(t *testing.T, setup hostSetup, tasks []manualTask) {
+	t.Helper()
+	s := newSite(t, setup)
+	installer := &admin{site: s, t: t}
+	setup.install(installer)
+	installer.awaitHealthy()
+
+	var keys []string
+	for _, task := range tasks {
+		passed := t.Run(task.name, func(t *testing.T) {
+			a := &admin{site: s, t: t}
+			key := "before " + task.name
+			a.put(key)
+			keys = append(keys, key)
+
+			task.run(a)
+
+			a.awaitHealthy()
+			a.restartAll()
+			for _, h := range a.members {
+				require.Equal(t, slices.Sorted(slices.Values(keys)), a.keys(h, "before "), "the keys on %s", h.Name)
+			}
+		})
+		if !passed {
+			return
+		}
+	}
+}
