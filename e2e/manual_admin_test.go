@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/fakesystemd"
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
+	"github.com/etcdinit/etcdinit/internal/testkit/poll"
 )
 
 // admin is the manual's reader during one task, with a root shell on each machine of the site.
@@ -64,12 +65,16 @@ func (a *admin) run(commands string, hosts ...*lab.Host) string {
 // await repeats commands until they succeed, and returns their output.
 func (a *admin) await(commands string, h *lab.Host) string {
 	a.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(300 * time.Millisecond) {
-		if result := a.try(commands, h); result.Status == 0 {
-			return result.Stdout
+	var result lab.Result
+	err := poll.Retry(a.t.Context(), 2*time.Minute, 300*time.Millisecond, func() error {
+		result = a.try(commands, h)
+		if result.Status != 0 {
+			return fmt.Errorf("status %d", result.Status)
 		}
-	}
-	return a.run(commands, h)
+		return nil
+	})
+	require.NoError(a.t, err, "%s: %s\n%s%s", h.Name, commands, result.Stdout, result.Stderr)
+	return result.Stdout
 }
 
 // appendTo adds lines to a file, which it creates if necessary.

@@ -38,7 +38,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/base/sleep"
+	"github.com/etcdinit/etcdinit/internal/testkit/poll"
 	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
@@ -190,16 +190,8 @@ func (l *Lab) Each(hosts []*Host, f func(h *Host)) {
 // Eventually calls f until it returns nil. After limit, the test fails with f's last error.
 func (l *Lab) Eventually(what string, limit time.Duration, f func() error) {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeoutCause(l.ctx, limit, fmt.Errorf("not within %v", limit))
-	defer cancel()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if over := sleep.For(ctx, 10*time.Millisecond); over != nil {
-			l.t.Fatalf("%s: %v: %v", what, over, err)
-		}
+	if err := poll.Retry(l.ctx, limit, 10*time.Millisecond, f); err != nil {
+		l.t.Fatalf("%s: %v", what, err)
 	}
 }
 
