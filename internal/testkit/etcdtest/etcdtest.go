@@ -63,7 +63,11 @@ func Bootstrap(tb testing.TB, configs ...*embed.Config) []*embed.Etcd {
 		cfg.InitialCluster = strings.Join(peers, ",")
 		cfg.ClusterState = embed.ClusterStateFlagNew
 	}
-	return Start(tb, configs...)
+	servers := Start(tb, configs...)
+	for _, server := range servers {
+		AwaitClusterVersion(tb, server)
+	}
+	return servers
 }
 
 // Start launches the members, and waits until all are ready.
@@ -113,6 +117,13 @@ func AwaitReady(tb testing.TB, server *embed.Etcd) {
 	case <-time.After(readyLimit):
 		tb.Fatalf("member %s was not ready within %v", server.Config().Name, readyLimit)
 	}
+}
+
+// AwaitClusterVersion waits until a member knows the version of its new cluster. Before that, an empty
+// etcd refuses to join.
+func AwaitClusterVersion(tb testing.TB, server *embed.Etcd) {
+	tb.Helper()
+	poll.Until(tb, "the cluster has no version", func() bool { return server.Server.ClusterVersion() != nil })
 }
 
 // Stop closes a server without a transfer of leadership. It does nothing if the server is closed.
