@@ -79,7 +79,10 @@ func TestManualRareTasks(t *testing.T) {
 		})
 	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
-		followManual(t, existingClusterSetup, []manualTask{{"move to DNS", (*admin).moveToDNS}})
+		followManual(t, existingClusterSetup, []manualTask{
+			{"move to DNS", (*admin).moveToDNS},
+			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
+		})
 	})
 }
 

@@ -53,8 +53,15 @@ func (a *admin) changeCA() {
 	a.run(steps.Block("trust"), a.members...)
 	a.restartInTurn()
 
-	a.run("mv new-ca.crt ca.crt; mv new-ca.key ca.key", a.desk)
+	// At first, the reader forgets the new key. That must not damage any certificate.
+	a.run("cp new-ca.crt ca.crt", a.desk)
+	before := a.run("cat *.crt", a.desk)
+	require.NotZero(a.t, a.try(steps.Block("renew"), a.desk).Status)
+	require.Equal(a.t, before, a.run("cat *.crt", a.desk))
+
+	a.run("cp new-ca.key ca.key", a.desk)
 	a.run(steps.Block("renew"), a.desk)
+	require.Greater(a.t, a.daysLeft("new-ca.crt"), 365)
 	a.installCertificates()
 
 	a.run(steps.Block("distrust"), a.members...)

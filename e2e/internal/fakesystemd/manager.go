@@ -11,6 +11,7 @@ package fakesystemd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"path"
@@ -80,7 +81,7 @@ func (m *Manager) Journal(name string) string {
 
 func (m *Manager) handle(w http.ResponseWriter, r *http.Request) {
 	arguments := r.FormValue("arguments")
-	if err := m.systemctl(strings.Fields(arguments)); err != nil {
+	if err := m.systemctl(w, strings.Fields(arguments)); err != nil {
 		http.Error(w, fmt.Sprintf("systemctl %s: %v", arguments, err), http.StatusInternalServerError)
 	}
 }
@@ -88,7 +89,7 @@ func (m *Manager) handle(w http.ResponseWriter, r *http.Request) {
 // options are the flags of systemctl.
 type options struct{ now, noBlock bool }
 
-func (m *Manager) systemctl(arguments []string) error {
+func (m *Manager) systemctl(stdout io.Writer, arguments []string) error {
 	var o options
 	var words []string
 	for _, argument := range arguments {
@@ -102,6 +103,12 @@ func (m *Manager) systemctl(arguments []string) error {
 		}
 	}
 	switch verb, operands := words[0], words[1:]; verb {
+	case "cat":
+		u, err := m.load(fullName(operands[0]))
+		if err != nil {
+			return err
+		}
+		fmt.Fprint(stdout, u.text)
 	case "daemon-reload":
 		m.reload()
 	case "set-environment":
@@ -195,7 +202,7 @@ func (m *Manager) wants(name string) []string {
 }
 
 func (m *Manager) startWants(name string) error {
-	return m.systemctl(append([]string{"start", "--no-block"}, m.wants(name)...))
+	return m.systemctl(io.Discard, append([]string{"start", "--no-block"}, m.wants(name)...))
 }
 
 func (m *Manager) lastStart(name string) *service {

@@ -17,6 +17,7 @@ var assignment = regexp.MustCompile(`(?m)^(\w+)=(.*)$`)
 // unit is a unit file with its drop-ins.
 type unit struct {
 	file     string
+	text     string
 	settings map[string][]string
 }
 
@@ -37,7 +38,7 @@ func readUnit(host *lab.Host, name string) (unit, error) {
 	}
 	file, text, _ := strings.Cut(printed, "\n")
 	text = strings.ReplaceAll(text, "\\\n", " ")
-	u := unit{file: file, settings: map[string][]string{}}
+	u := unit{file: file, text: text, settings: map[string][]string{}}
 	for _, match := range assignment.FindAllStringSubmatch(text, -1) {
 		if key, value := match[1], match[2]; value == "" {
 			delete(u.settings, key)
