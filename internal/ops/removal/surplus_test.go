@@ -62,7 +62,7 @@ func TestSurplusMemberStarts(t *testing.T) {
 	list := newModel(t, 5).list
 	for _, name := range []string{"", list.Members[1].Name} {
 		list.Members[1].Name = name
-		require.NoError(t, r.addSurplus(list))
+		require.Nil(t, r.addSurplus(list))
 	}
 	if len(r.result.Members) != 2 || r.target(list.Members[1].ID) != nil {
 		t.Errorf("targets: %v", r.result.Members)
