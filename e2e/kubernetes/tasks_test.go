@@ -28,11 +28,12 @@ const (
 	jobSection    = "Run a Job"
 	quotaSection  = "A full quota"
 	goBackSection = "Go back to a snapshot"
+	lossSection   = "Only snapshots are left"
 )
 
 const (
-	// smallQuota is a quota, in bytes, that a test fills within seconds.
-	smallQuota = 16 << 20
+	// smallQuota is a quota, in bytes, that a test fills within a minute. A recovered database has over 16 MiB.
+	smallQuota = 24 << 20
 	// snapshotPlaceholder stands for the chosen snapshot on the page.
 	snapshotPlaceholder = "LOCATION/NAME"
 )
@@ -110,14 +111,12 @@ func productionCertificate(t *testing.T) tls.Certificate {
 }
 
 // fillQuota writes large values until etcd raises its alarm. The pods must stay ready.
-func (o *operator) fillQuota(t *testing.T, key func(i int) string) {
+func (o *operator) fillQuota(t *testing.T, key func() string) {
 	t.Helper()
-	writes := 0
 	eventually(t, 2*time.Minute, o.ns+": the quota is full", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		writes++
-		_, err := o.Put(ctx, key(writes), strings.Repeat("x", 256<<10))
+		_, err := o.Put(ctx, key(), strings.Repeat("x", 128<<10))
 		if errors.Is(err, rpctypes.ErrNoSpace) {
 			return nil
 		}
@@ -177,9 +176,13 @@ func (o *operator) goBack(t *testing.T, location string) {
 	check := strings.NewReplacer("LOCATION", location, "NAME", chosen).Replace(o.script(goBackSection, 1))
 	aside := snapshotName(t, must(t, "%s", check))
 	snapshot := location + "/" + chosen
+	deleteClaims := "SNAPSHOT=" + snapshot + "\n" + o.script(goBackSection, 2)
+	_, err = sh(t, deleteClaims)
+	require.Error(t, err)
+	require.NotContains(t, must(t, "kubectl -n %s get pvc", o.ns), "Terminating", "the claims go before the snapshot is named")
 	o.apply(taskSettings{suspended: true, snapshot: snapshot})
 	o.stopPods(t)
-	o.run(t, goBackSection, 2)
+	must(t, "%s", deleteClaims)
 	o.run(t, pauseSection, 2)
 	o.apply(taskSettings{snapshot: snapshot})
 	if o.reconnect != nil {
@@ -196,6 +199,13 @@ func (o *operator) goBack(t *testing.T, location string) {
 	got, err := o.Get(t.Context(), mistake)
 	require.NoError(t, err)
 	assert.Empty(t, got.Kvs)
+}
+
+// restoreNewest checks the newest snapshot, and destroys all data volumes.
+func (o *operator) restoreNewest(t *testing.T) {
+	t.Helper()
+	o.run(t, lossSection, 0)
+	o.run(t, lossSection, 1)
 }
 
 // save runs the backup's CronJob, and returns the new snapshot's name.
