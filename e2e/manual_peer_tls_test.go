@@ -18,7 +18,7 @@ const service = "set -a; . /etc/etcd/etcdinit.env\netcdinit exec -- etcd --confi
 
 // settings gives every machine the file that the units and the commands without flags read.
 func (m *machines) settings(text string) {
-	for _, h := range m.all {
+	for _, h := range m.hosts {
 		h.Write("machine/etc/etcd/etcdinit.env", text)
 	}
 }
@@ -38,10 +38,10 @@ func (m *machines) memberIDs() map[string]string {
 func TestOperationsPeerTLS(t *testing.T) {
 	t.Parallel()
 	t.Run("SRV records", func(t *testing.T) {
-		turnOnPeerTLS(t, newMachines(t, 3))
+		turnOnPeerTLS(t, newMachines(t))
 	})
 	t.Run("initial-cluster", func(t *testing.T) {
-		m := newMachines(t, 3)
+		m := newMachines(t)
 		var list []string
 		for _, h := range m.hosts {
 			list = append(list, h.Name+"="+m.URL(h, 2380))
