@@ -52,7 +52,8 @@ func TestStoredEntryKeepsWorking(t *testing.T) {
 				return p.Log()
 			}
 			assert.Contains(t, serve(), tt.forecast)
-			assert.NotContains(t, h.MustRun(etcdinit, append([]string{"init", "-o=json", "--restore-snapshot=saved.db"}, n.flags()...)...), `"risks"`)
+			withRestore := h.MustRun(etcdinit, append([]string{"init", "-o=json", "--restore-snapshot=saved.db"}, n.flags()...)...)
+			assert.NotContains(t, withRestore, `"risks"`)
 
 			h.MustRun(etcdinit, append([]string{"rescue", "--rebirth", "--old-cluster", clusterID, "--etcd", etcd}, n.flags()...)...)
 			serve()
