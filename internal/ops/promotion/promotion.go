@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/boottime"
+	"github.com/etcdinit/etcdinit/internal/base/panics"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
@@ -144,7 +145,13 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 	}
 	defer p.conn.Close()
 	defer func() {
-		if err != nil && p.differs {
+		if !p.differs {
+			return
+		}
+		if value := recover(); value != nil { // Not even a bug may lead to a second comparison.
+			err = panics.Of(value)
+		}
+		if err != nil {
 			err = afterDifferenceError{err}
 		}
 	}()

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
@@ -71,6 +73,28 @@ func TestStayRemembersADifference(t *testing.T) {
 			t.Errorf("%d promotions, %v", calls, err)
 		}
 	})
+}
+
+// panicking is hanging, except that it panics instead.
+type panicking struct{ hanging }
+
+func (p *panicking) List(ctx context.Context) (etcdclient.List, error) {
+	if p.answers == 0 {
+		panic("a bug")
+	}
+	return p.hanging.List(ctx)
+}
+
+func TestPanicAfterADifferenceIsFinal(t *testing.T) {
+	t.Parallel()
+	f := clustertest.New()
+	f.Hashes[clustertest.LearnerID] = etcdclient.Hash{Hash: 8, CompactRevision: -1}
+	cluster := &panicking{hanging{f, 1}}
+	_, err := run(t.Context(), t, f, time.Minute, func(o *Options) {
+		o.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return cluster, nil }
+	})
+	require.ErrorContains(t, err, "a bug")
+	assert.True(t, isFinal(err))
 }
 
 func TestStayReportsAnInterruptedPromotion(t *testing.T) {
