@@ -8,6 +8,24 @@ import (
 	"time"
 )
 
+// TestLatePodUnderCache starts the last pod only when the cache has an answer without it.
+func TestLatePodUnderCache(t *testing.T) {
+	withDNSCache(t)
+	const ns = "cache-late"
+	namespace(t, ns)
+	dir := kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\ntransformers: [../parameters]\n")
+	must(t, "kubectl kustomize %s | sed 's/replicas: 3/replicas: 2/' | kubectl apply -f -", dir)
+	eventually(t, 2*time.Minute, "discovery has an incomplete answer", func() error {
+		_, err := sh(t, "kubectl -n "+ns+" logs etcd-0 -c etcdinit | grep 'of 3 peers'")
+		return err
+	})
+	must(t, "kubectl apply -k %s", dir)
+	allReady(t, ns, 3, 4*time.Minute)
+	c := connect(t, ns, "", service("etcd-client", ns))
+	c.fill(t, 1)
+	c.verify(t)
+}
+
 // TestRolloutUnderCache replaces the pods one by one while DNS still has their old addresses, and while a client writes.
 func TestRolloutUnderCache(t *testing.T) {
 	withDNSCache(t)
