@@ -279,8 +279,8 @@ func emptyRows() []Row {
 	}, clusterRows(), addedRows(), runningRows(), []Row{
 		{
 			Rule: RuleSnapshotFirst, when: all(empty, membersFromSnapshot), Step: StepStage,
-			disk: "empty; a snapshot must be restored and was not read yet; no discovery source; a list of one, the state `existing`, " +
-				"or a location without a `--size` that agrees with the list",
+			disk: "empty; a snapshot must be restored and was not read yet; no discovery source; one entry in `initial-cluster`, " +
+				"`initial-cluster-state: existing`, or a location without a `--size` that agrees with `initial-cluster`",
 			peers:   "no etcd",
 			outcome: "it is read, and [the members are chosen](restore.md#who-the-members-are); `existing` then ends if there are any",
 		},
