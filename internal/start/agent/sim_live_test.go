@@ -80,6 +80,7 @@ type liveRules struct {
 	wantsAll   bool // promotes only if all voters run
 	mountsLate bool // does not require a mark on the volume
 	downIsLost bool // takes an unreachable voter for one whose disk is lost
+	downIsUp   bool // takes an unreachable voter for a healthy follower
 	anySeat    bool // rescues as a member that has run
 }
 
