@@ -172,6 +172,7 @@ func (k *client) call(ctx context.Context, r *record) {
 	switch {
 	case err == nil:
 		r.cluster = header.GetClusterId()
+		r.revision = header.GetRevision()
 		k.remember(r)
 	case neverSent(err):
 		r.outcome, r.err = failed, err.Error()

@@ -3,12 +3,16 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // settle ends every fault: the network, the volumes, the records. A member with two hosts gets
@@ -106,6 +110,9 @@ func (c *cluster) finish(ctx context.Context) {
 			}
 		}
 	}
+	if quiet {
+		c.sameStores(ctx, serve) // This covers a write that has arrived during the reads.
+	}
 	records := c.history.all()
 	for _, life := range c.end.lives(records) {
 		for _, text := range contradictions(life) {
@@ -192,16 +199,23 @@ func (c *cluster) hashes(ctx context.Context, serve []*client, common map[uint64
 	return lines, differ
 }
 
-// apart lists the keys that differ between the members' own stores at the end.
+// apart lists the keys that differ between the members' own stores at the end. A write that a partition
+// has held back can arrive between two reads, so a read counts only at its cluster's first revision.
 func apart(records []record) []string {
 	at := map[string]map[string]string{} // key, host: value
+	firstRevision := map[uint64]int64{}  // by cluster
 	for _, r := range records {
-		if r.serializable && r.outcome == ok {
-			if at[r.key] == nil {
-				at[r.key] = map[string]string{}
-			}
-			at[r.key][r.host] = r.got
+		if !r.serializable || r.outcome != ok {
+			continue
 		}
+		firstRevision[r.cluster] = cmp.Or(firstRevision[r.cluster], r.revision)
+		if r.revision > firstRevision[r.cluster] {
+			continue
+		}
+		if at[r.key] == nil {
+			at[r.key] = map[string]string{}
+		}
+		at[r.key][r.host] = r.got
 	}
 	var findings []string
 	for key, values := range at {
@@ -218,4 +232,15 @@ func apart(records []record) []string {
 	}
 	slices.Sort(findings)
 	return findings
+}
+
+func TestApart(t *testing.T) {
+	read := func(host, value string, cluster uint64, revision int64) record {
+		return record{action: get, serializable: true, key: "k", host: host, got: value, cluster: cluster, revision: revision}
+	}
+	first := read("m1", "a", 1, 7)
+	assert.Empty(t, apart([]record{first, read("m2", "a", 1, 7)}), "equal stores")
+	assert.Empty(t, apart([]record{first, read("m2", "b", 1, 8)}), "a late write")
+	assert.Len(t, apart([]record{first, read("m2", "b", 1, 7)}), 1, "two values at one revision")
+	assert.Len(t, apart([]record{first, read("m2", "b", 2, 8)}), 1, "two clusters")
 }

@@ -47,6 +47,7 @@ type record struct {
 	got          string // get, and swap that found another value than old: that value, "" for absent
 	swapped      bool   // swap: whether the value was there
 	cluster      uint64 // the cluster's ID in the answer
+	revision     int64  // the store's revision in the answer
 	member       string // the member that answered
 	disk         int    // its disk; 0 if unknown, or if the member was added later
 	err          string
