@@ -126,6 +126,9 @@ func classify(err error) (status Status, reason Reason) {
 		reason = ReasonTimeout
 	}
 	if refused := Refusal(err); refused != nil {
+		if Refusal(refused.Err) != nil {
+			reason = ReasonOf(refused.Err)
+		}
 		// A refusal never ends as a success: etcd would be started.
 		return cmp.Or(refused.Status, Bug), cmp.Or(refused.Reason, reason)
 	}
