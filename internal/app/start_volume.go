@@ -24,7 +24,7 @@ func (o *volumeOptions) ownerFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupOut, Destination: &o.owner,
 		Usage: "give the data and the file of --config-out to `USER[:GROUP]`, names or numbers (default for the data: the data " +
-			"directory's owner)",
+			"directory's owner); create that file's folder first, so that this user can enter it",
 	}
 }
 
