@@ -50,6 +50,7 @@ func TestForecast(t *testing.T) {
 		empty1, empty3       = "start an empty cluster with 1 member", "start an empty cluster with 3 members"
 		restored1, restored3 = "restore from /b/ with 1 member", "restore from /b/ with 3 members"
 		unchecked            = "start empty without asking the other members"
+		forbidden            = `; cause: initial-cluster-state "existing" forbids the restore`
 	)
 	for name, tt := range map[string]struct {
 		stored, configured string
@@ -103,7 +104,9 @@ func TestForecast(t *testing.T) {
 			"abc", "abc", changes{func(n *Node) { n.Early = Outcome{Action: Stop, Status: exit.Config} }}, "stop (20)", "stop (20)", "", "",
 		},
 		"source":               {"abc", "abc", changes{source, replaces, restores}, replace, restored3, "", ""},
-		"source, existing":     {"abc", "abc", changes{source, existing, restores}, stop, stop, "", ""},
+		"source, existing":     {"abc", "abc", changes{source, existing, restores}, stop, stop + forbidden, "", ""},
+		"the same, replace":    {"abc", "abc", changes{source, existing, restores, replaces}, replace, wait + forbidden, "", ""},
+		"the same, no restore": {"abc", "abc", changes{source, existing, replaces}, replace, wait, "", ""},
 		"source of one":        {"abc", "a", changes{source}, empty1, empty1, StartsAlone, "discovery source"},
 		"source of one, joins": {"abc", "a", changes{source, replaces}, stop, empty1, StartsAlone, "discovery source"},
 		"source lacks a member": {
