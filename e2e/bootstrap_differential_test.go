@@ -84,7 +84,7 @@ func compareBoots(t *testing.T, seed uint64) {
 // ownsAll reports whether each of the URLs leads to this node, or is one that it advertises.
 func (n bootNode) ownsAll(urls string) bool {
 	return !slices.ContainsFunc(strings.Split(urls, ","), func(url string) bool {
-		return !slices.Contains(slices.Concat(n.ownURLs(), localURLs(), n.advertised), url)
+		return !hosturl.Share(slices.Concat(n.ownURLs(), localURLs(), n.advertised), []string{url})
 	})
 }
 
@@ -143,7 +143,7 @@ func askPeerPort(t *testing.T, h *lab.Host) (clusterID string, members []string)
 	var all []lab.Member
 	require.NoError(t, json.NewDecoder(response.Body).Decode(&all))
 	for _, m := range all {
-		members = append(members, strings.Join(hosturl.CanonicalSet(m.PeerURLs), ","))
+		members = append(members, strings.Join(m.PeerURLs, ","))
 	}
 	slices.Sort(members)
 	return response.Header.Get("X-Etcd-Cluster-ID"), members

@@ -211,7 +211,7 @@ func (c *forecastCluster) varySource(r *rand.Rand, fc *forecastCase, all []*lab.
 func (c *forecastCluster) varyList(r *rand.Rand, fc *forecastCase) {
 	fc.choices = append(fc.choices, "initial-cluster")
 	own := c.URL(c.node, 2380)
-	entry := func(h *lab.Host) string { return h.Name + "=" + c.URL(h, 2380) }
+	entry := func(h *lab.Host) string { return h.Name + "=" + respell(r, c.URL(h, 2380)) }
 	list := []string{entry(c.hosts[0]), entry(c.hosts[1]), entry(c.node)}
 	fc.pick(r, 0.6, map[string]func(){
 		"list of one": func() { list = list[2:] },

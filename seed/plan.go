@@ -52,6 +52,8 @@ type File struct {
 // replaces that by the ID of a bootstrap. It reads and writes nothing. An error is of kind
 // Invalid and names the member and the value.
 //
+// As in etcd, a member's ID depends on the spelling of its peer URLs. All members must spell them alike.
+//
 // New cannot know whether the member has run before. If it has lost its disk, do not apply this
 // plan to the new, empty one: the member would come back without its votes, and the cluster
 // could lose acknowledged writes. The package comment explains what to do instead.

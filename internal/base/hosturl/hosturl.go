@@ -20,7 +20,7 @@ type URL struct {
 	Port   uint16
 }
 
-// String returns the one spelling that is stored, hashed and compared.
+// String returns the URL as text. After Parse, that is its canonical spelling.
 func (u URL) String() string {
 	return u.Scheme + "://" + strings.Replace(u.Addr(), "%", "%25", 1) // before a zone: RFC 6874
 }
@@ -128,7 +128,7 @@ func IsIP(host string) bool {
 // loopback interface.
 func Loopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || (err == nil && ip.IsLoopback())
+	return Canonical(host) == "localhost" || (err == nil && ip.IsLoopback())
 }
 
 // Unbracketed finds an IPv6 address without its brackets in host:port, and returns the correct

@@ -37,3 +37,6 @@ func FirstHost(urls []string) string {
 	}
 	return Host(urls[0])
 }
+
+// HasHost reports whether a URL has this host, in any spelling.
+func HasHost(url, host string) bool { return Canonical(Host(url)) == Canonical(host) }

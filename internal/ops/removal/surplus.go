@@ -75,7 +75,7 @@ func podOrdinals(list etcdclient.List) (map[string]int, bool) {
 		if len(m.PeerURLs) == 0 {
 			return nil, false
 		}
-		match := pod.FindStringSubmatch(hosturl.Host(m.PeerURLs[0]))
+		match := pod.FindStringSubmatch(hosturl.Canonical(hosturl.Host(m.PeerURLs[0])))
 		if len(match) == 0 || (set != "" && set != match[1]+match[3]) {
 			return nil, false
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/roster"
 )
 
@@ -219,14 +220,14 @@ func (m Machine) agentStatus(asked string, a *Answer) PeerStatus {
 }
 
 // sameURLsInOtherPlan reports whether the agent that answered has the peer URLs of the member that was asked, but
-// another plan. Its ID may then differ, because another token changes all member IDs.
+// another plan. Its ID may then differ, because it depends on the token and on the spelling of those URLs.
 func (m Machine) sameURLsInOtherPlan(asked string, a *Answer) bool {
 	if a.Digest == m.Plan.Digest {
 		return false
 	}
 	want := slices.IndexFunc(m.Plan.Members, func(x Member) bool { return x.ID == asked })
 	got := slices.IndexFunc(a.Members, func(x Member) bool { return x.ID == a.MemberID })
-	return want >= 0 && got >= 0 && slices.Equal(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
+	return want >= 0 && got >= 0 && hosturl.Same(m.Plan.Members[want].PeerURLs, a.Members[got].PeerURLs)
 }
 
 // etcdStatus classifies the answer of an etcd. It relies on positive evidence only, because a member that is

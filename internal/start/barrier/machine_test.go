@@ -147,6 +147,10 @@ func TestOtherToken(t *testing.T) {
 	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != OtherPlan {
 		t.Errorf("at its URL: %v", got)
 	}
+	s.Answer.Members[0].PeerURLs[0] = "http://[::FFFF:192.0.2.2]:2380"
+	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != OtherPlan {
+		t.Errorf("at its URL in another spelling: %v", got)
+	}
 	s.Answer.Members[0].PeerURLs[0] = "http://192.0.2.3:2380"
 	if got := NewMachine(start(Waiting)).Observe(round(s), 0).View().Peers[0].Status; got != WrongMember {
 		t.Errorf("at another's URL: %v", got)

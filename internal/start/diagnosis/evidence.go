@@ -152,8 +152,8 @@ func clusterRuns(e *evidence) bool { return len(e.peers) > 0 }
 
 // storedShortName reports that the stored and the discovered host differ only by a search domain.
 func storedShortName(e *evidence) bool {
-	stored := hosturl.FirstHost(e.stored.PeerURLs)
-	wanted := hosturl.FirstHost(e.wanted.PeerURLs)
+	stored := hosturl.Canonical(hosturl.FirstHost(e.stored.PeerURLs))
+	wanted := hosturl.Canonical(hosturl.FirstHost(e.wanted.PeerURLs))
 	return shortFormOf(stored, wanted) || shortFormOf(wanted, stored)
 }
 

@@ -15,7 +15,7 @@ import (
 // has the host of the member's peer URL. It is not changed, because a proxy may make it work.
 func (b *Builder) ClientURLWarning(h etcdconf.Handoff) (exit.Message, bool) {
 	host := hosturl.FirstHost(h.AdvertisePeerURLs)
-	otherHost := func(url string) bool { return hosturl.Host(url) != host }
+	otherHost := func(url string) bool { return !hosturl.HasHost(url, host) }
 	if len(b.Etcd.AdvertiseClients) > 0 || len(h.AdvertiseClientURLs) == 0 || slices.ContainsFunc(h.AdvertiseClientURLs, otherHost) {
 		return exit.Message{}, false
 	}

@@ -29,7 +29,7 @@ func TestAddLearnerOnSlowDisks(t *testing.T) {
 		a, f := lostVoter(t)
 		a.in.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return slowDisks{f}, nil }
 		a.poll(t)
-		if joined, err := a.AddLearner(t.Context(), a.in); joined == nil {
+		if joined, err := a.AddLearner(t.Context(), a.in, a.in.Plan.Self.PeerURLs); joined == nil {
 			t.Errorf("the first attempt gave no seed: %v, %v", err, a.Refused)
 		}
 	})
@@ -54,7 +54,7 @@ func TestFailedChange(t *testing.T) {
 	removeOwn := func(a *testNode) (bool, error) { return a.RemoveOwn(t.Context(), "") }
 	removeLearner := func(a *testNode) (bool, error) { return false, a.RemoveDeadLearner(t.Context(), a.in) }
 	addLearner := func(a *testNode) (bool, error) {
-		joined, err := a.AddLearner(t.Context(), a.in)
+		joined, err := a.AddLearner(t.Context(), a.in, a.in.Plan.Self.PeerURLs)
 		return joined != nil, err
 	}
 	for name, tt := range map[string]struct {
