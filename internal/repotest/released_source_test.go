@@ -21,6 +21,7 @@ import (
 
 // No test can provoke every field and value, so this one finds their names in the product's source.
 func TestReleasedSourceNames(t *testing.T) {
+	enterRoot(t)
 	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo)/|(^|/)internal/(.*/)?(testkit|\w+test)/|/testdata/|_test\.go$`)
 	var fields, values []string
 	for _, name := range files(t) {

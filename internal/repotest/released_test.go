@@ -50,6 +50,7 @@ func (s valueSchema) wantDeclared(t *testing.T, path string, defaults any) {
 }
 
 func TestReleasedChartValues(t *testing.T) {
+	enterRoot(t)
 	var schema valueSchema
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "deploy/helm/values.schema.json")), &schema))
 	var defaults map[string]any
@@ -75,6 +76,7 @@ type failureRecorder struct {
 func (r *failureRecorder) Errorf(string, ...any) { r.failed = true }
 
 func TestListsOfReleasedNamesOnlyGrow(t *testing.T) {
+	enterRoot(t)
 	const released = "a\nc\n"
 	for _, tt := range []struct {
 		name, update, wantList string

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSupportedVersionsNameThePinnedTools(t *testing.T) {
-	t.Parallel()
+	enterRoot(t)
 	page := read(t, "docs/versions.md")
 	for file, before := range map[string]string{
 		"etcd-3.5/go.mod":   "etcd/server/v3 v",

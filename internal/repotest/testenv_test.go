@@ -14,6 +14,7 @@ import (
 var ownVariable = regexp.MustCompile(`ETCDINIT_\w+`)
 
 func TestIsolateRemovesTheProgramsVariables(t *testing.T) {
+	enterRoot(t)
 	variables := ownVariable.FindAllString(read(t, "api/released/flags.txt"), -1)
 	require.Contains(t, variables, "ETCDINIT_ENDPOINTS")
 	for _, name := range variables {
@@ -23,6 +24,7 @@ func TestIsolateRemovesTheProgramsVariables(t *testing.T) {
 
 // Without its switch, a test would be skipped or shortened, and its stage would still pass.
 func TestIsolateKeepsTheTestsSwitches(t *testing.T) {
+	enterRoot(t)
 	var switches []string
 	for _, name := range []string{".ci/run", ".ci/stages", "Makefile", "e2e/README.md"} {
 		switches = append(switches, ownVariable.FindAllString(read(t, name), -1)...)
