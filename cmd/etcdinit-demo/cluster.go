@@ -30,7 +30,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
-const patience = 30 * time.Second
+const patience = 2 * time.Minute
 
 // member is one node: it has its own address, and directories that would be on its own machine
 // in a real cluster.
@@ -320,5 +320,5 @@ func summary(s *nameserver.Server) string {
 			clients++
 		}
 	}
-	return fmt.Sprintf("The agents asked DNS %d times for the members and %d times for client URLs.", servers, clients)
+	return fmt.Sprintf("etcdinit asked DNS %d times for the members and %d times for client URLs.", servers, clients)
 }

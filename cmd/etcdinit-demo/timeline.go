@@ -44,13 +44,15 @@ func bar(s span, start time.Time, total time.Duration) string {
 	return strings.Repeat(" ", from) + strings.Repeat("█", to-from) + strings.Repeat(" ", width-to)
 }
 
-// stepLabel is the manual's word for a span. The report keeps its released names.
+// stepLabel describes a span to a newcomer. The report keeps its released names.
 func stepLabel(step string) string {
 	switch step {
 	case "rendezvous":
-		return "barrier"
+		return "wait for the others"
+	case "release":
+		return "allow etcd to start"
 	case "farewell":
-		return "linger"
+		return "answer the others"
 	case "consult":
 		return "poll cluster"
 	case "feed":
