@@ -12,7 +12,9 @@ func TestFacts(t *testing.T) {
 	t.Parallel()
 	_, nodes, r := pendingTrio(t, 2)
 	nodes[1].start(t).sees("m3")
-	e := nodes[0].refusedAtTimeout(t, exit.Disagree, "peers-disagree", "m3: unreachable")
+	run := nodes[0].startUntil(t, waitsFor("2 of 3", "m3: unreachable"))
+	run.refused(exit.Disagree, "peers-disagree", "m3: unreachable")
+	e := exit.Refusal(run.err)
 	if e.Facts == nil {
 		t.Fatalf("no facts: %s", e.Msg)
 	}

@@ -78,7 +78,7 @@ func TestLateAddress(t *testing.T) {
 	t.Run("an interface that never comes", func(t *testing.T) {
 		t.Parallel()
 		n := newLab(t, 1).node(t, "m1")
-		n.start(t, limit(2*time.Second), func(c *Config) {
+		n.startUntil(t, waitsFor("late0"), func(c *Config) {
 			c.Discovery.SelfIP, c.Discovery.Interface = netip.Addr{}, "late0"
 		}).refused(exit.Config, "", `no interface "late0"`)
 	})
@@ -99,11 +99,9 @@ func TestLateAddress(t *testing.T) {
 		l.ttl = day
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
-		start := time.Now()
-		n.start(t, limit(2*time.Second)).refused(exit.NotSelf, "", "no peer has a local address")
-		if d := time.Since(start); d < time.Second || d > 10*time.Second {
-			t.Errorf("refused after %v", d)
-		}
+		r := n.startUntil(t, waitsFor("own record"))
+		r.sees("no peer has a local address")
+		r.refused(exit.NotSelf, "", "no peer has a local address")
 	})
 	t.Run("a last look right before the deadline", func(t *testing.T) {
 		t.Parallel()
@@ -173,7 +171,7 @@ func TestSwapped(t *testing.T) {
 	t.Run("at the deadline", func(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
-		n.start(t, alone, called("m2"), limit(2*time.Second)).refused(exit.NotSelf, "", "m2=", "m1=", "--self-ip")
+		n.startUntil(t, waitsFor("own record"), alone, called("m2")).refused(exit.NotSelf, "", "m2=", "m1=", "--self-ip")
 		if got := tree(t, n.data); got != "" {
 			t.Error("something was written", got)
 		}
@@ -227,9 +225,10 @@ func TestDiscoverWaits(t *testing.T) {
 	n := l.node(t, "m1")
 	l.dns("m1", l.ip(9))
 	for _, wait := range []bool{false, true} {
-		node, waited := n.config(t, limit(2*time.Second)).Node, false
+		node, waited := n.config(t).Node, false
 		node.OnWait = func(w progress.Wait) { waited = waited || w.For != "" }
-		found, err := Discover(t.Context(), node, wait)
+		ctx := timingOut(t, &node, waitsFor("own record"))
+		found, err := Discover(ctx, node, wait)
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
@@ -278,7 +277,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 	})
 	t.Run("a restart at the deadline", func(t *testing.T) {
 		t.Parallel()
-		swapped(t).start(t, limit(2*time.Second)).refused(exit.Disagree, "foreign-data", "data of: m1", "this node: m2")
+		swapped(t).startUntil(t, waitsFor("DNS to name")).refused(exit.Disagree, "foreign-data", "data of: m1", "this node: m2")
 	})
 	t.Run("verify at the deadline", func(t *testing.T) {
 		t.Parallel()

@@ -28,11 +28,11 @@ func Retry(ctx context.Context, limit, pause time.Duration, try func() error) er
 	}
 }
 
-// Until waits for a cheap condition that another goroutine makes true. After 30 seconds, it ends the
+// Until waits for a cheap condition that another goroutine makes true. After two minutes, it ends the
 // test with the message failure.
 func Until(tb testing.TB, failure string, condition func() bool) {
 	tb.Helper()
-	err := Retry(tb.Context(), 30*time.Second, time.Millisecond, func() error {
+	err := Retry(tb.Context(), 2*time.Minute, time.Millisecond, func() error {
 		if !condition() {
 			return errors.New(failure)
 		}
