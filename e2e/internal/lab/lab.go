@@ -107,7 +107,7 @@ func (l *Lab) Require(names ...string) {
 	}
 }
 
-// Skip skips a test that this machine cannot run. With ETCDINIT_E2E=required or CI=true, it fails the test.
+// Skip skips a test that this machine cannot run. With ETCDINIT_E2E=required, it fails the test.
 func Skip(tb testing.TB, format string, args ...any) {
 	tb.Helper()
 	tooltest.Missing(tb, format, args...)
@@ -153,12 +153,20 @@ func (l *Lab) HostAt(name string, addrs ...netip.Addr) *Host {
 	}
 	l.must(os.WriteFile(filepath.Join(h.etc, "resolv.conf"), nil, 0o644))
 	l.must(os.WriteFile(filepath.Join(h.etc, "hosts"), []byte("127.0.0.1 localhost\n"), 0o644))
-	ns, err := newNamespace(name, map[string]string{
+	binds := map[string]string{
 		"/etc/resolv.conf": filepath.Join(h.etc, "resolv.conf"),
 		"/etc/hosts":       filepath.Join(h.etc, "hosts"),
-		"/etc/etcd":        h.etc, // hides this machine's, which commands without flags would read
 		l.Home:             h.Dir,
-	})
+	}
+	// Commands without flags would read this machine's files in these places.
+	binds["/etc/etcd"] = h.etc
+	for _, dir := range []string{"/etc/default", "/etc/kubernetes", "/var/backups"} {
+		binds[dir] = filepath.Join(l.dir, name, "hidden", dir)
+		l.must(os.MkdirAll(binds[dir], 0o755))
+	}
+	binds["/etc/etcd.env"] = filepath.Join(l.dir, name, "hidden", "etcd.env")
+	l.must(os.WriteFile(binds["/etc/etcd.env"], nil, 0o644))
+	ns, err := newNamespace(name, binds)
 	if err != nil {
 		l.t.Fatalf("lab: host %s: %v", name, err)
 	}

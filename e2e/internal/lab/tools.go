@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
+	"github.com/etcdinit/etcdinit/internal/testkit/testenv"
 )
 
 // Newest is the minor of etcd for tests that need only one. A test of one minor's behaviour, or of an
@@ -135,6 +136,7 @@ func coverDir() string { return os.Getenv("ETCDINIT_E2E_COVER") }
 // Main is for TestMain. It builds etcdinit, unless *etcdinit names a program, and runs the tests.
 func Main(m *testing.M, etcdinit *string) int {
 	if *etcdinit != "" || Check() != nil {
+		testenv.Isolate()
 		return m.Run() // without a lab, every test that needs it skips, and says why
 	}
 	dir, err := os.MkdirTemp("", "etcdinit-e2e-")
@@ -150,5 +152,6 @@ func Main(m *testing.M, etcdinit *string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	testenv.Isolate() // The build may need the proxy.
 	return m.Run()
 }
