@@ -1,5 +1,5 @@
 // Package tooltest finds the programs that tests run. If one is missing, the test is skipped. With
-// CI=true it fails instead, so that a green run means that everything was checked.
+// ETCDINIT_E2E=required it fails instead, so that a green run means that everything was checked.
 package tooltest
 
 import (
@@ -12,10 +12,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
-// Missing ends a test that this machine cannot run. ETCDINIT_E2E=required has the same effect as CI=true.
+// Missing ends a test that this machine cannot run. It ignores CI=true, which hosted runners set for everyone.
 func Missing(tb testing.TB, format string, args ...any) {
 	tb.Helper()
-	if os.Getenv("CI") == "true" || os.Getenv("ETCDINIT_E2E") == "required" {
+	if os.Getenv("ETCDINIT_E2E") == "required" {
 		tb.Fatalf("no test may be skipped here, but "+format, args...)
 	}
 	tb.Skipf("skipped: "+format, args...)

@@ -17,15 +17,15 @@ func (o *outcome) end(how string) {
 func (o *outcome) Fatalf(string, ...any) { o.end("fails") }
 func (o *outcome) Skipf(string, ...any)  { o.end("is skipped") }
 
-func TestMissingToolFailsOnlyInCI(t *testing.T) {
-	t.Setenv("ETCDINIT_E2E", "")
-	for ci, want := range map[string]string{"": "is skipped", "true": "fails"} {
-		t.Setenv("CI", ci)
+func TestMissingToolFailsOnlyIfRequired(t *testing.T) {
+	t.Setenv("CI", "true")
+	for value, want := range map[string]string{"": "is skipped", "required": "fails"} {
+		t.Setenv("ETCDINIT_E2E", value)
 		installed, pinned := &outcome{TB: t}, &outcome{TB: t}
 		Installed(installed, "no-such-program")
 		Pinned(pinned, "../../..", "no-such-tool/program")
 		if installed.first != want || pinned.first != want {
-			t.Errorf("CI=%s: the test %s and %s, want that it %s", ci, installed.first, pinned.first, want)
+			t.Errorf("ETCDINIT_E2E=%s: the test %s and %s, want that it %s", value, installed.first, pinned.first, want)
 		}
 	}
 }
