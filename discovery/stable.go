@@ -28,7 +28,9 @@ import (
 func CheckStable(peers []Peer) error {
 	shared := sharedLabels(peers)
 	for _, p := range peers {
-		if p.AsIs || (hosturl.IsIP(p.Host) && (p.Name == "" || p.Name == p.Host)) {
+		unnamed := p.Name == "" || p.Name == p.Host
+		bareAddress := hosturl.IsIP(p.Host) && unnamed
+		if p.AsIs || bareAddress {
 			continue
 		}
 		if why := unstable(strings.ToLower(named(p)), p, peers, shared); why != "" {

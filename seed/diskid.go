@@ -61,10 +61,14 @@ func (t *diskIDDirs) sides() []*diskIDDir {
 
 // same is the complete ID that all sides have; "" if there is none.
 func (t *diskIDDirs) same() DiskID {
-	if !t.data.complete || (t.separate && (!t.wal.complete || t.wal.ids[0] != t.data.ids[0])) {
+	if !t.data.complete {
 		return ""
 	}
-	return t.data.ids[0]
+	id := t.data.ids[0]
+	if t.separate && (!t.wal.complete || t.wal.ids[0] != id) {
+		return ""
+	}
+	return id
 }
 
 func (t *diskIDDirs) committed() bool { return t.data.committed || t.wal.committed }

@@ -111,11 +111,13 @@ func readUnchanged(dirs layout, fn func() (*State, error)) (*State, error) {
 		st, ferr = fn()
 		after, aerr := fingerprint(dirs)
 		same := aerr == nil && after == before
+		knownChanged := aerr == nil && !same
+		readFailed := ferr != nil && !errors.Is(ferr, fs.ErrNotExist)
 		switch {
 		case same && ferr == nil:
 			st.Sight = before
 			return st, nil
-		case (same || aerr != nil) && ferr != nil && !errors.Is(ferr, fs.ErrNotExist):
+		case readFailed && !knownChanged:
 			return st, ferr
 		}
 		before = after

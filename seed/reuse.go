@@ -72,7 +72,9 @@ func FindStaged(ctx context.Context, spec Spec, s Snapshot) (*Staged, error) {
 
 // satisfies reports whether s was read from want, and passed its checks.
 func (s *Staged) satisfies(want Snapshot) bool {
-	return s.Source == want.Name && (s.Verified || want.Unchecked) && slices.Contains([]string{"", s.File, s.SHA256}, want.SHA256)
+	checkedEnough := s.Verified || want.Unchecked
+	hashFits := slices.Contains([]string{"", s.File, s.SHA256}, want.SHA256)
+	return s.Source == want.Name && checkedEnough && hashFits
 }
 
 // mayBe reports whether a source with the same name, size and time may still have this content. Two

@@ -80,7 +80,11 @@ func LastSetAside(st *State) (last *State) {
 		if st.WALDir != filepath.Join(st.DataDir, innerWALDir) {
 			walDir = filepath.Join(st.WALDir, name)
 		}
-		if old, err := Inspect(path, walDir); err == nil && old.Kind == Valid && (last == nil || old.Modified.After(last.Modified)) {
+		old, err := Inspect(path, walDir)
+		if err != nil || old.Kind != Valid {
+			continue
+		}
+		if last == nil || old.Modified.After(last.Modified) {
 			last = old
 		}
 	}

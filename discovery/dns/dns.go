@@ -261,7 +261,8 @@ func (p *provider) byName(
 		byHost[name] = peer
 	}
 	peers := slices.SortedFunc(maps.Values(byHost), func(a, b discovery.Peer) int { return strings.Compare(a.Host, b.Host) })
-	if len(peers) == 1 && p.env.Size != 1 && (peers[0].Host == p.host || len(addrs) == 1) {
+	unexpectedlyAlone := len(peers) == 1 && p.env.Size != 1
+	if unexpectedlyAlone && (peers[0].Host == p.host || len(addrs) == 1) {
 		advice := "each member's address must be among its addresses"
 		if p.env.Kubernetes(p.host) {
 			advice = "the service is not headless, it needs clusterIP: None"

@@ -26,12 +26,13 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	}
 	written := s.written
 	details := s.details()
-	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && (c.ofPod || !s.member) })
+	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && s.eligible(c) })
 	failed := slices.IndexFunc(s.searched, func(c *candidate) bool {
 		if resolve.NotServed(c.err) && !ruledOut { // A refusal matters only if it has ruled out records.
 			return false
 		}
-		return c.err != nil && (c.ofPod || !s.member || written.found())
+		affectsChoice := s.eligible(c) || written.found()
+		return c.err != nil && affectsChoice
 	})
 	foreign := slices.IndexFunc(s.searched, (*candidate).found)
 	switch {

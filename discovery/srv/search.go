@@ -86,7 +86,11 @@ func (p *provider) newSearch() *search {
 		completed := *p
 		completed.domain = p.domain + "." + domain
 		completed.searchDomain = domain
-		ofPod := s.pod && (i == 0 || i == services || (strings.HasSuffix(p.domain, ".svc") && "svc."+domain == list.Domains[services]))
+		ofPod := false
+		if s.pod {
+			completesSvc := strings.HasSuffix(p.domain, ".svc") && "svc."+domain == list.Domains[services]
+			ofPod = i == 0 || i == services || completesSvc
+		}
 		if len(completed.owner(p.service)) <= maxName {
 			s.searched = append(s.searched, &candidate{provider: &completed, ofPod: ofPod})
 		}
@@ -160,6 +164,9 @@ func (s *search) ask(ctx context.Context, pass *resolve.Pass, c *candidate) repl
 // decidesAlone reports whether a name is chosen if it has any records.
 func (s *search) decidesAlone(c *candidate) bool { return c == s.written && s.writtenFirst }
 
+// eligible reports whether a search domain may be chosen although its records lack this node's address.
+func (s *search) eligible(c *candidate) bool { return c.ofPod || !s.member }
+
 // next returns the chosen name, or else the one whose answer the choice needs now. It returns nil if the
 // answers so far allow no choice.
 func (s *search) next() *candidate {
@@ -167,7 +174,8 @@ func (s *search) next() *candidate {
 		return s.firstWithRecords()
 	}
 	for _, c := range s.all() {
-		if c.pending() || c.hasNode || (c.found() && s.decidesAlone(c)) {
+		chosen := c.hasNode || (c.found() && s.decidesAlone(c))
+		if c.pending() || chosen {
 			return c
 		}
 	}
@@ -186,7 +194,8 @@ func (s *search) next() *candidate {
 func (s *search) firstWithRecords() *candidate {
 	written := s.written
 	// A command waits for the name as written even if that is slow. A restart has no time for that.
-	takeWritten := written.pending() || written.found() || (written.state == slow && !s.member)
+	awaitWritten := written.pending() || (written.state == slow && !s.member)
+	takeWritten := awaitWritten || written.found()
 	if s.writtenFirst && takeWritten {
 		return written
 	}

@@ -59,7 +59,8 @@ func (a *app) clusterConfig(c *cli.Context, o *nodeOptions) (clusterConfig, erro
 	// may name a cluster that the etcd on this host does not belong to.
 	hasSource := o.discovery.hasSource(etcd)
 	fromSRV := !given && !hasSource && a.lookupEnv(etcdctlSRV) != ""
-	if describesMember(etcd) || (!given && !hasSource && !fromSRV) {
+	namesCluster := given || hasSource || fromSRV
+	if describesMember(etcd) || !namesCluster {
 		cfg.target.Node = etcd
 		if !describesMember(etcd) && etcd.InitialCluster == "" {
 			cfg.attempts = &a.defaultURLAttempts

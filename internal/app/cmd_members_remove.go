@@ -75,12 +75,13 @@ func checkRemoveArgs(c *cli.Context, o *removeOptions) error {
 	const form = "etcdinit members remove [flags] NAME|ID..."
 	names := c.Args().Slice()
 	hasDownTo := c.IsSet("down-to")
+	ifExistsComplete := hasDownTo && o.ifExists != "" && len(o.access.endpoints()) > 0
 	switch {
 	case hasDownTo && len(names) > 0:
 		return exit.UsageWithHints("--down-to cannot be combined with member names", "remove one of the two")
 	case hasDownTo && o.downTo < 1:
 		return exit.Usage(fmt.Errorf("--down-to %d: a cluster has at least one member", o.downTo))
-	case c.IsSet("if-exists") && (!hasDownTo || o.ifExists == "" || len(o.access.endpoints()) == 0):
+	case c.IsSet("if-exists") && !ifExistsComplete:
 		return exit.UsageWithHints("--if-exists needs a name, --down-to and --endpoints", seeHelp("members remove"))
 	case hasDownTo:
 		return nil

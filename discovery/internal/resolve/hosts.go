@@ -248,9 +248,10 @@ func (p *Pass) Complete(a Answer, names []string) (map[string]Host, bool) {
 		need6 = need6 || slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
 	}
 	for _, h := range out {
-		has4 := slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
-		has6 := slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
-		if len(h.Addrs) == 0 || (need4 && !has4) || (need6 && !has6) || p.mayBeFromHostsFile(h) {
+		lacks4 := need4 && !slices.ContainsFunc(h.Addrs, netip.Addr.Is4)
+		lacks6 := need6 && !slices.ContainsFunc(h.Addrs, netip.Addr.Is6)
+		incomplete := len(h.Addrs) == 0 || lacks4 || lacks6
+		if incomplete || p.mayBeFromHostsFile(h) {
 			return nil, false
 		}
 	}

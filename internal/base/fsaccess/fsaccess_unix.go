@@ -55,7 +55,10 @@ func ClosedTo(path string, user int) error {
 func trusted(link, dir fs.FileInfo) bool {
 	l, ok := link.Sys().(*syscall.Stat_t)
 	d, also := dir.Sys().(*syscall.Stat_t)
-	return ok && also && (int(l.Uid) == os.Geteuid() || l.Uid == d.Uid)
+	if !ok || !also {
+		return false
+	}
+	return int(l.Uid) == os.Geteuid() || l.Uid == d.Uid
 }
 
 // OwnerOf returns the user and the group that own the file at path.

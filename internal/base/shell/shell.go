@@ -24,7 +24,7 @@ func Split(line string) ([]string, error) {
 	var quote byte
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
-		case c == '\\' && quote != '\'' && i+1 < len(line) && (quote == 0 || strings.IndexByte("\"\\$`", line[i+1]) >= 0):
+		case c == '\\' && i+1 < len(line) && canEscape(quote, line[i+1]):
 			i++
 			word = append(word, line[i])
 		case quote != 0 && c == quote:
@@ -46,4 +46,15 @@ func Split(line string) ([]string, error) {
 		words = append(words, string(word))
 	}
 	return words, nil
+}
+
+// canEscape reports whether a backslash escapes the next character. quote is the open quote, or 0.
+func canEscape(quote, next byte) bool {
+	switch quote {
+	case 0:
+		return true
+	case '\'':
+		return false
+	}
+	return strings.IndexByte("\"\\$`", next) >= 0
 }

@@ -38,7 +38,8 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 			for _, u := range EndpointsOf(m) {
 				// Another host's socket or loopback address would lead to whatever runs here.
 				at, isTCP := hosturl.Split(u)
-				if isTCP && !m.IsLearner && (!hosturl.Loopback(at.Host) || hosturl.Loopback(hosturl.Host(peerURL))) {
+				remoteLoopback := hosturl.Loopback(at.Host) && !hosturl.Loopback(hosturl.Host(peerURL))
+				if isTCP && !m.IsLearner && !remoteLoopback {
 					urls = append(urls, u)
 				}
 			}

@@ -119,13 +119,15 @@ func afterRead(ctx context.Context, c HealthAsker, h Health, readErr error) Heal
 		stuck := errors.Is(readErr, ErrStuck)
 		now := askStatus(ctx, c, h.Member)
 		sameLeader := now.Status.Leader == h.Status.Leader && now.Status.Term == h.Status.Term
-		switch over := sleep.Over(ctx); {
-		case !now.needsRead() && !over:
+		outOfTime := sleep.Over(ctx)
+		lastRead := outOfTime || reads == maxReads
+		switch {
+		case !now.needsRead() && !outOfTime:
 			return now
-		case stuck && (sameLeader || over || reads == maxReads):
+		case stuck && (sameLeader || lastRead):
 			h.Stuck = true
 			return h
-		case over || reads == maxReads:
+		case lastRead:
 			h.Err = readErr
 			return h
 		}

@@ -312,13 +312,10 @@ func (k key) checkValue(value string) error {
 
 // checkText refuses a text with which no etcd starts.
 func (k key) checkText(value string) error {
-	number, err := strconv.Atoi(value)
-	_, noTime := time.ParseDuration(value)
 	switch {
-	case len(k.choices) > 0 && !slices.Contains(k.choices,
-		value) && (k.flag != "log-level" || !slices.Contains(k.choices, strings.ToLower(value))):
+	case len(k.choices) > 0 && !k.isChoice(value):
 		return invalidf("%q must be one of %s", value, strings.Join(k.choices, ", "))
-	case k.flag == "auto-compaction-retention" && (err != nil || number < 0) && noTime != nil:
+	case k.flag == "auto-compaction-retention" && !isRetention(value):
 		return invalidf("%q is neither a whole number nor a duration such as 12h", value)
 	case k.flag == "cors":
 		for origin := range strings.SplitSeq(value, ",") {
@@ -330,6 +327,23 @@ func (k key) checkText(value string) error {
 		return invalidf("%q is neither simple nor jwt,sign-method=…,pub-key=…", value)
 	}
 	return nil
+}
+
+// isChoice reports whether a value is one of the key's choices. Only a log level may have capitals.
+func (k key) isChoice(value string) bool {
+	if slices.Contains(k.choices, value) {
+		return true
+	}
+	return k.flag == "log-level" && slices.Contains(k.choices, strings.ToLower(value))
+}
+
+// isRetention reports whether a value is a whole number or a duration, as etcd's parseCompactionRetention requires.
+func isRetention(value string) bool {
+	if number, err := strconv.Atoi(value); err == nil && number >= 0 {
+		return true
+	}
+	_, err := time.ParseDuration(value)
+	return err == nil
 }
 
 // read stores a value in its field of Config. URLs that etcd accepts are stored even if there is an

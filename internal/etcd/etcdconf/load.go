@@ -167,7 +167,9 @@ func (c *Config) fromFile() error {
 	c.Objections = append(c.Objections, d.objections...)
 	for _, k := range readKeys() {
 		value := d.value(k)
-		if (k.kind == integer && value == "0") || (k.kind == boolean && value == "false") {
+		isZero := k.kind == integer && value == "0"
+		isOff := k.kind == boolean && value == "false"
+		if isZero || isOff {
 			value = "" // treated as absent
 		}
 		if value == "" && !d.has(k.yamlPath()) {

@@ -147,7 +147,9 @@ func (v *versionCheck) checkValues() {
 			v.Objections.Add(Fatal, refused)
 		}
 		// Only 3.6 has both spellings. Every other release exits on the flag that it lacks.
-		if other, twice := v.newSpelling(flag); twice && (v.HasBothSpellings() || (s.origin == originFlag && other.origin == originFlag)) {
+		other, twice := v.newSpelling(flag)
+		bothAreFlags := s.origin == originFlag && other.origin == originFlag
+		if twice && (v.HasBothSpellings() || bothAreFlags) {
 			v.Objections.Add(Fatal, withHint(invalidf("%s and %s set the same thing", s.place, other.place), "remove one of the two"))
 		}
 	}

@@ -139,9 +139,11 @@ func scalar(value string) *yamlv3.Node {
 func isBare(value string) bool {
 	scheme, rest, isURL := strings.Cut(value, "://")
 	if isURL {
-		host, port, ok := strings.Cut(rest, ":")
-		return (scheme == "http" || scheme == "https") && ok && host != "" && strings.Trim(host, letters+digits+".-") == "" &&
-			port != "" && strings.Trim(port, digits) == ""
+		host, port, _ := strings.Cut(rest, ":")
+		isHTTP := scheme == "http" || scheme == "https"
+		plainHost := host != "" && strings.Trim(host, letters+digits+".-") == ""
+		hasPort := port != "" && strings.Trim(port, digits) == ""
+		return isHTTP && plainHost && hasPort
 	}
 	if value == "" || strings.Trim(value[:1], letters+"/") != "" || strings.Trim(value, letters+digits+"._/-") != "" {
 		return false

@@ -138,10 +138,11 @@ func expand(text string, variables map[string]string) string {
 func (f *File) useHostPaths(p *pod, c container) {
 	for _, name := range slices.Sorted(maps.Keys(f.Variables)) {
 		value := f.Variables[name]
+		namesPath := strings.HasSuffix(name, "_FILE") || strings.HasSuffix(name, "_DIR")
 		onHost, ok := p.hostPath(c, value)
 		if ok {
 			f.Variables[name] = onHost
-		} else if isEtcdVariable(name) && path.IsAbs(value) && (strings.HasSuffix(name, "_FILE") || strings.HasSuffix(name, "_DIR")) {
+		} else if isEtcdVariable(name) && namesPath && path.IsAbs(value) {
 			f.Warnings = append(f.Warnings, "the path in "+name+" is not on a hostPath volume, so the host's is used")
 		}
 	}

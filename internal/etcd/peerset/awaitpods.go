@@ -46,7 +46,9 @@ func (f *Finder) ownService() string {
 	if err != nil || (source.Scheme != "srv" && source.Scheme != "dns") {
 		return ""
 	}
-	if len(f.DNSServers) > 0 || source.Query().Has("server") || (f.ResolvConf != "" && f.ResolvConf != systemResolvConf) {
+	namesServer := len(f.DNSServers) > 0 || source.Query().Has("server")
+	otherResolvConf := f.ResolvConf != "" && f.ResolvConf != systemResolvConf
+	if namesServer || otherResolvConf {
 		return ""
 	}
 	_, service, _ := strings.Cut(f.ReadPod().Host, ".")

@@ -122,7 +122,8 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 
 // askAndPrune asks what a restore would do, and prunes. The error is that of pruning.
 func (r *run) askAndPrune(ctx context.Context, result *Result) (answer, error) {
-	prunes := r.Policy.Prunes() && !result.Skipped && (r.unchecked == nil || !r.RequireRestorable)
+	lacksRequiredCheck := r.RequireRestorable && r.unchecked != nil
+	prunes := r.Policy.Prunes() && !result.Skipped && !lacksRequiredCheck
 	listing, err := r.list(ctx)
 	if err != nil && prunes {
 		return answer{restorable: Unknown}, err

@@ -246,7 +246,10 @@ func (r *run) record(s survey) {
 		}
 		row.Outcome = Skipped
 		row.SizeBefore = row.SizeAfter
-		if !m.IsLearner && (m.err != nil || m.free() >= r.MinFree || len(s.spaceAlarms()) > 0) {
+		if m.IsLearner {
+			continue
+		}
+		if m.err != nil || m.free() >= r.MinFree || len(s.spaceAlarms()) > 0 {
 			row.Outcome = NotDefragmented
 		}
 	}

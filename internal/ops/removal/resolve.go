@@ -121,7 +121,9 @@ func resembles(arg string, m etcdclient.Member, name string) bool {
 		return true
 	}
 	for _, u := range m.PeerURLs {
-		if host := hosturl.Host(u); arg == u || arg == host || (!hosturl.IsIP(host) && strings.HasPrefix(host, arg+".")) {
+		host := hosturl.Host(u)
+		isShortName := !hosturl.IsIP(host) && strings.HasPrefix(host, arg+".")
+		if arg == u || arg == host || isShortName {
 			return true
 		}
 	}

@@ -118,7 +118,8 @@ func secretName(name string) bool {
 	endsIn := func(suffixes ...string) bool {
 		return slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(n, s) })
 	}
-	if endsIn("initialclustertoken") || n == "etcdauthtoken" || (n == "authtoken" && strings.HasPrefix(name, "-")) {
+	isTokenType := n == "etcdauthtoken" || (n == "authtoken" && strings.HasPrefix(name, "-"))
+	if endsIn("initialclustertoken") || isTokenType {
 		return false // etcd's name for a cluster, and its choice between simple tokens and JWT
 	}
 	return n == "sig" || n == "pass" || n == "pw" ||

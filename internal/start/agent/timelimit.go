@@ -83,5 +83,8 @@ func (l *timeLimit) extend(ctx context.Context, cancel context.CancelFunc, timeo
 // restart: its lookups have their own limit, and its waits end at once.
 func (a *agent) outlastsTimeout(step decision.Step) bool {
 	ends := step == decision.StepRefuse || step == decision.StepKeep || step == decision.StepRevoke
-	return ends || step == decision.StepAskPeers || (a.isRestart() && step != decision.StepSetAside)
+	if ends || step == decision.StepAskPeers {
+		return true
+	}
+	return a.isRestart() && step != decision.StepSetAside
 }

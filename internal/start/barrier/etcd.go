@@ -59,7 +59,9 @@ func (p *prober) askEtcd(ctx context.Context, raw string, q Question) EtcdAnswer
 	a.identifyEtcd(ctx, session)
 	a.Addr = session.addr
 	listed := slices.ContainsFunc(a.Members, func(m Member) bool { return m.ID == q.Member })
-	if a.Kind != Etcd || a.ClusterID != q.Cluster || (listed && !q.OwnURL) {
+	sameCluster := a.Kind == Etcd && a.ClusterID == q.Cluster
+	listSuffices := listed && !q.OwnURL
+	if !sameCluster || listSuffices {
 		return a
 	}
 	// This is the request for a raft stream (streamHandler in etcd's rafthttp). etcd answers 410 to a

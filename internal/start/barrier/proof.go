@@ -116,7 +116,9 @@ func (p *WithdrawalProof) StillAdvises(v *View, now time.Duration) bool {
 		}
 		unreachable = unreachable || (peer.Status == Unreachable && !peer.LeftOut)
 	}
-	return unreachable && (p.Holds() || p.TooFewDisks) && now-p.lastCheck < adviceTime
+	hadAdvice := p.Holds() || p.TooFewDisks
+	recent := now-p.lastCheck < adviceTime
+	return unreachable && hadAdvice && recent
 }
 
 // Progress describes how far the proof has come. Simulations compare states by it.

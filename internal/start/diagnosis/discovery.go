@@ -53,7 +53,9 @@ func (f *Facts) DiscoveryFailed(err error, node Identity) error {
 // when etcd is healthy would wait forever. Peers whose addresses were not looked up yet may include this node.
 func ownRecord(e *discovery.Error, node Identity) string {
 	unresolved := slices.ContainsFunc(e.Seen, func(p discovery.Peer) bool { return len(p.Addrs) == 0 })
-	if e.Kind != discovery.Retry || len(e.Seen) == 0 || !node.Missing || (unresolved && node.Local.Name == "") {
+	partialAnswer := e.Kind == discovery.Retry && len(e.Seen) > 0
+	mayIncludeNode := !node.Missing || (unresolved && node.Local.Name == "")
+	if !partialAnswer || mayIncludeNode {
 		return ""
 	}
 	return "missing (it must exist before etcd starts, not only when etcd is healthy)"

@@ -108,7 +108,9 @@ func (c NetworkCheck) wildcardCovers(addr netip.Addr) bool {
 func (n Node) listensAt(addr netip.Addr, port uint16, wildcardCounts bool) bool {
 	return slices.ContainsFunc(n.Etcd.PeerListeners(), func(l etcdconf.Listener) bool {
 		bound, _ := netip.ParseAddr(l.Host) // A name equals no address.
-		return l.Port == port && (bound.Unmap() == addr || (wildcardCounts && hosturl.Wildcard(l.Host)))
+		byWildcard := wildcardCounts && hosturl.Wildcard(l.Host)
+		coversAddr := bound.Unmap() == addr || byWildcard
+		return l.Port == port && coversAddr
 	})
 }
 

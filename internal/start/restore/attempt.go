@@ -111,7 +111,15 @@ func (s *State) Due(view *barrier.View) bool {
 
 // Unread reports whether a snapshot is needed and this node has no copy of it.
 func (s *State) Unread(view *barrier.View) bool {
-	return !s.chosen.empty && (s.staged == nil || !s.staged.There() || s.config.Source.Outdated(view))
+	if s.chosen.empty {
+		return false
+	}
+	return !s.hasCopy() || s.config.Source.Outdated(view)
+}
+
+// hasCopy reports whether a snapshot was read, and is still in its staging directory.
+func (s *State) hasCopy() bool {
+	return s.staged != nil && s.staged.There()
 }
 
 // StartsEmpty reports whether the location has no snapshot, and the cluster starts without one.

@@ -69,10 +69,11 @@ func (heard answers) restoring(view *barrier.View) (list []barrier.Answer, lower
 	for _, m := range view.Plan.Members {
 		answer, ok := heard[m.ID]
 		leftOut := slices.ContainsFunc(view.Peers, func(p barrier.PeerView) bool { return p.Member.ID == m.ID && p.LeftOut })
+		restores := answer.Content != "" || answer.Restore != barrier.Restore{}
 		switch {
 		case m.ID == view.Plan.Self:
 			lower = len(list)
-		case ok && !leftOut && (answer.Content != "" || answer.Restore != barrier.Restore{}):
+		case ok && !leftOut && restores:
 			list = append(list, answer)
 		}
 	}

@@ -59,11 +59,12 @@ func (s Settings) Members(snapshot Recorded) Members {
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
 	all := Distinct(snapshot.Members)
 	hadPeers := len(all) > 1 && s.indexOfSelf(all) >= 0
+	listMayOverrule := !s.Existing || Includes(s.List, started)
 	switch {
 	case s.Size == len(s.List), s.DescribesNewCluster() && s.NamedFile:
 		// The operator has confirmed the list. This is how --size 1 restores alone.
 		return listed
-	case several && !snapshot.explains(s.List) && (!s.Existing || Includes(s.List, started)):
+	case several && !snapshot.explains(s.List) && listMayOverrule:
 		// The list is newer than the snapshot, or describes another cluster. With the state "existing",
 		// it counts only if it omits no member that may still have data.
 		return listed

@@ -139,7 +139,10 @@ func StartIsCertain(d Disk, peers []Peer) bool {
 		return false
 	}
 	ours := count(peers, func(p Peer) bool { return p.Answer.ClusterID == d.Cluster })
-	possibleRivals := count(peers, func(p Peer) bool { return p.AnswerPending || d.isRival(p) || (p.FromSource && d.inOtherCluster(p)) })
+	possibleRivals := count(peers, func(p Peer) bool {
+		inOtherCluster := p.FromSource && d.inOtherCluster(p)
+		return p.AnswerPending || d.isRival(p) || inOtherCluster
+	})
 	return ours > 0 && possibleRivals <= ours+1 && d.listedByQuorum(peers) && Decide(d, peers).Verdict == Start
 }
 

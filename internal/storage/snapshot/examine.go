@@ -81,9 +81,12 @@ const copyTime = time.Hour
 // tools may be reused, so a much later file has other content.
 func (l *Listing) isCopy(file snapstore.Entry) bool {
 	original, listed := l.find(stem(file.Name))
+	if !listed || original.Name == file.Name {
+		return false
+	}
 	_, ofOurs := snapstore.ParseName(original.Name)
 	soonAfter := file.Modified.Sub(original.Modified) <= copyTime
-	return listed && original.Name != file.Name && (ofOurs || (namesUnknownFormat(file.Name) && soonAfter))
+	return ofOurs || (namesUnknownFormat(file.Name) && soonAfter)
 }
 
 // stem is a name without its last extension.
@@ -95,7 +98,11 @@ func namesUnknownFormat(name string) bool {
 
 // suggestsSnapshot judges a file by its name and size alone.
 func suggestsSnapshot(file snapstore.Entry) bool {
-	return file.Size >= minDatabase || (file.Size >= headSize && (namesSnapshot(file.Name) || namesUnknownFormat(file.Name)))
+	if file.Size >= minDatabase {
+		return true
+	}
+	nameFits := namesSnapshot(file.Name) || namesUnknownFormat(file.Name)
+	return file.Size >= headSize && nameFits
 }
 
 // mayContainSnapshot judges a file that does not begin like a database. head and content are unpacked.

@@ -41,7 +41,8 @@ func (p *pageReader) ReadAt(b []byte, offset int64) (n int, err error) {
 
 func (p *pageReader) seek(offset int64) error {
 	const near = 1 << 20 // reading this much is quicker than another request
-	if p.stream == nil || offset < p.position || (p.plain && offset > p.position+near) {
+	worthSkipping := p.plain && offset > p.position+near
+	if p.stream == nil || offset < p.position || worthSkipping {
 		if err := p.reopen(offset); err != nil {
 			return err
 		}

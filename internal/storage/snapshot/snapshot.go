@@ -68,8 +68,9 @@ func Parse(place string) (*Source, error) {
 	if err != nil || !strings.Contains(place, "://") {
 		return Local(place), nil // a path may have any character
 	}
+	onThisHost := u.Host == "" || u.Host == "localhost"
 	switch {
-	case u.Scheme == "file" && (u.Host == "" || u.Host == "localhost") && u.Path != "":
+	case u.Scheme == "file" && onThisHost && u.Path != "":
 		return Local(u.Path), nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents

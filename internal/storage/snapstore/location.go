@@ -36,7 +36,7 @@ func ParseLocation(text string) (Location, error) {
 		return parseS3(rest)
 	case strings.EqualFold(scheme, "file"):
 		u, err := url.Parse(text)
-		if err != nil || (u.Host != "" && u.Host != "localhost") || u.Path == "" || strings.ContainsAny(rest, "?#") {
+		if err != nil || !namesLocalPath(u) || strings.ContainsAny(rest, "?#") {
 			return Location{}, errors.New("a file URL must have the form file:///path")
 		}
 		return Location{Dir: path.Clean(u.Path)}, nil
@@ -101,4 +101,10 @@ func (l Location) key(name string) string {
 		return name
 	}
 	return l.Prefix + "/" + name
+}
+
+// namesLocalPath reports whether a file URL has a path on this host.
+func namesLocalPath(u *url.URL) bool {
+	onThisHost := u.Host == "" || u.Host == "localhost"
+	return onThisHost && u.Path != ""
 }

@@ -119,10 +119,16 @@ func bucketLookup(style setting, endpoint *url.URL) (minio.BucketLookupType, err
 	return 0, badSettings(style.origin+" must be auto, path or virtual", nil)
 }
 
+// namesOnlyServer reports whether a URL has the form http(s)://host[:port].
+func namesOnlyServer(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasOtherParts := u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != ""
+	return isHTTP && u.Host != "" && !hasOtherParts
+}
+
 func parseEndpoint(text setting) (*url.URL, error) {
 	u, err := url.Parse(text.value)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || u.RawQuery != "" ||
-		strings.Trim(u.Path, "/") != "" {
+	if err != nil || !namesOnlyServer(u) {
 		return nil, badSettings("the S3 endpoint must have the form https://host[:port] ("+text.origin+")", nil,
 			"the bucket belongs in the location, and the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
