@@ -161,7 +161,7 @@ func (a *agent) inspectAfterPause(ctx context.Context) error {
 	if err := a.removeLeftovers(); err != nil {
 		return err
 	}
-	return a.reinspectAndReset()
+	return a.startOver()
 }
 
 // waitForListenAddress waits while a listen address is in use or missing. It fails at once if an etcd

@@ -22,7 +22,7 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 	ctx, cancel := sleep.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	defer func() { _ = a.close(nil) }() // only a goroutine was started
-	if err := a.inspectDisk(); err != nil {
+	if err := a.inspectIfChanged(); err != nil {
 		return nil, err
 	}
 	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
@@ -84,7 +84,7 @@ func (a *agent) forRecoverySeed() (*agent, error) {
 	cfg.Etcd = &etcd
 	beside := agentWith(cfg, a.waits.reported)
 	beside.listens = a.listens
-	if err := beside.reinspect(); err != nil {
+	if err := beside.inspectAfterWrite(); err != nil {
 		return nil, err
 	}
 	return beside, nil

@@ -30,7 +30,7 @@ func (a *agent) write(ctx context.Context, plan *seed.Plan) error {
 	case !changedMeanwhile(err):
 		return err
 	}
-	if err := a.reinspect(); err != nil {
+	if err := a.inspectAfterWrite(); err != nil {
 		return err
 	}
 	if a.seeded && a.state.Kind != seed.Valid {
