@@ -233,11 +233,9 @@ func (e *Error) Error() string {
 		}
 		s += e.Err.Error()
 	}
-	var sSb225 strings.Builder
-	for _, detail := range e.Details {
-		sSb225.WriteString("; " + detail)
+	if len(e.Details) > 0 {
+		s += "; " + strings.Join(e.Details, "; ")
 	}
-	s += sSb225.String()
 	if len(e.Hints) > 0 {
 		s += "; hint: " + strings.Join(e.Hints, "; ")
 	}

@@ -31,7 +31,7 @@ func reuse(ctx context.Context, dirs layout, s Snapshot, r io.Reader, size int64
 		if !sameTime || !sizeFits {
 			continue
 		}
-		if s.SHA256 == "" && !staged.mayBe(r) {
+		if s.SHA256 == "" && !staged.mayMatchContent(r) {
 			continue
 		}
 		if staged.intact(ctx, s.Progress) {
@@ -77,10 +77,10 @@ func (s *Staged) satisfies(want Snapshot) bool {
 	return s.Source == want.Name && checkedEnough && hashFits
 }
 
-// mayBe reports whether a source with the same name, size and time may still have this content. Two
+// mayMatchContent reports whether a source with the same name, size and time may still have this content. Two
 // backups of one second can differ in nothing else, so a file must also end with the same digest. A
 // stream cannot be checked without reading it.
-func (s *Staged) mayBe(source io.Reader) bool {
+func (s *Staged) mayMatchContent(source io.Reader) bool {
 	f, isFile := source.(io.ReaderAt)
 	if !isFile {
 		return true

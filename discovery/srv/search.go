@@ -199,24 +199,35 @@ func (s *search) firstWithRecords() *candidate {
 	if s.writtenFirst && takeWritten {
 		return written
 	}
-	var failed, refused bool
+	var earlierFailed, earlierRefused bool
 	for _, c := range s.searched {
 		switch {
-		case failed && written.pending():
+		case earlierFailed && written.pending():
+			// Only the name as written can still be chosen, so its answer is needed.
 			return written
-		case failed && !written.found():
+		case earlierFailed && !written.found():
+			// The name as written has no records either.
 			return nil
 		case c.pending():
+			// The choice needs this answer first.
 			return c
-		case resolve.NotServed(c.err): // The name as written may still be in that server's zone.
-			refused = true
-		case c.empty(), c.found() && s.member && !c.ofPod:
-		case c.found() && !failed && !refused:
+		case resolve.NotServed(c.err):
+			// The server refuses this domain. The name as written may still be in its zone.
+			earlierRefused = true
+		case c.empty(), c.found() && !s.eligible(c):
+		// This domain has no records that count.
+		case c.found() && (earlierFailed || earlierRefused):
+			// An earlier domain may hide these records, and they rule out the name as written.
+			return nil
+		case c.found():
+			// These are the first records.
 			return c
-		case c.found(), c.ofPod: // The name as written must not take the place of this one.
+		case c.ofPod:
+			// A domain of the pod has failed or is slow. The name as written must not take its place.
 			return nil
 		default:
-			failed = true
+			// Another domain has failed or is slow. Later ones can now only rule out the name as written.
+			earlierFailed = true
 		}
 	}
 	if takeWritten {

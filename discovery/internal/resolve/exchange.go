@@ -174,7 +174,7 @@ func networkFailure(ctx context.Context, server nameserver, err error, prefix st
 	case os.IsTimeout(err) || errors.Is(err, context.DeadlineExceeded):
 		f.timedOut = prefix == ""
 		cause = fmt.Sprintf("no answer within %s", server.timeout.Round(time.Millisecond))
-		if sleep.Over(ctx) {
+		if sleep.Ended(ctx) {
 			cause = "no answer before the time was up"
 		}
 	case errors.Is(err, syscall.ECONNREFUSED):

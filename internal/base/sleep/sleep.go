@@ -17,9 +17,9 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Over reports whether ctx is done, or is about to be: a deadline may pass shortly
-// before the context's timer fires.
-func Over(ctx context.Context) bool {
+// Ended reports whether ctx has ended in either way, Expired or Canceled. It also counts a deadline
+// that has passed shortly before the context's timer fires.
+func Ended(ctx context.Context) bool {
 	t, ok := ctx.Deadline()
 	return ctx.Err() != nil || (ok && time.Until(t) <= 0)
 }

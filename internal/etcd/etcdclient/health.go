@@ -119,7 +119,7 @@ func afterRead(ctx context.Context, c HealthAsker, h Health, readErr error) Heal
 		stuck := errors.Is(readErr, ErrStuck)
 		now := askStatus(ctx, c, h.Member)
 		sameLeader := now.Status.Leader == h.Status.Leader && now.Status.Term == h.Status.Term
-		outOfTime := sleep.Over(ctx)
+		outOfTime := sleep.Ended(ctx)
 		lastRead := outOfTime || reads == maxReads
 		switch {
 		case !now.needsRead() && !outOfTime:
@@ -155,10 +155,10 @@ func read(ctx context.Context, conn *grpc.ClientConn, what string) error {
 	for conn != nil && conn.GetState() == connectivity.Ready {
 		_, err := etcdserverpb.NewKVClient(conn).Range(limited, request)
 		switch {
-		case err == nil, refusedAfterWait(err) && !sleep.Over(limited):
+		case err == nil, refusedAfterWait(err) && !sleep.Ended(limited):
 			return nil
 		case sleep.For(limited, readPause) == nil:
-		case sleep.Over(ctx):
+		case sleep.Ended(ctx):
 			return temporary(what, context.Cause(limited))
 		default:
 			return ErrStuck

@@ -35,8 +35,8 @@ const (
 // records may get an address later. So a missing entry is final only at the deadline, unless
 // waiting cannot help. If only the entry is missing, the peers are returned too, with Self -1.
 func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Set, error) {
-	var mismatch error // from the last complete answer
-	var last Set
+	var mismatch error  // from the last complete answer
+	var withoutSelf Set // the peers of that answer
 	for {
 		traced, trace := dnscache.WithTrace(ctx)
 		peers, err := f.awaitPeers(traced, provider, func() { mismatch = nil })
@@ -44,17 +44,17 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 		case err != nil && errors.Is(ctx.Err(), context.Canceled):
 			return Set{}, err
 		case err != nil && mismatch != nil && ctx.Err() != nil:
-			return last, AtDeadline(mismatch)
+			return withoutSelf, AtDeadline(mismatch)
 		case err != nil:
 			return Set{}, err
 		}
-		last = Set{Peers: peers, Self: -1}
+		withoutSelf = Set{Peers: peers, Self: -1}
 		found, err := f.matchNew(peers, trace.Cache())
 		if err == nil {
 			return found, nil
 		}
 		if !f.mayMatchLater(peers, err) {
-			return last, AtDeadline(err)
+			return withoutSelf, AtDeadline(err)
 		}
 		if mismatch == nil {
 			seen := exit.Describe(err).WithoutAdvice() // The wait adds the hints if it lasts.
@@ -65,7 +65,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 		case mismatch == nil:
 			return found, nil
 		case errors.Is(err, context.DeadlineExceeded):
-			return last, AtDeadline(mismatch)
+			return withoutSelf, AtDeadline(mismatch)
 		case err != nil:
 			return Set{}, err
 		}
@@ -83,15 +83,15 @@ func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
 }
 
 // watchOwnAddresses waits for this host to get an address that matches a peer, until the next lookup
-// is due. It returns the entry. Otherwise it returns the last mismatch, with the cause if the time is
-// over.
+// is due. It returns the entry. Otherwise it returns the last mismatch, and also the cause of ctx if
+// that has ended.
 func (f *Finder) watchOwnAddresses(
 	ctx context.Context, peers []discovery.Peer, cache netip.Addr, mismatch error,
-) (found Set, last, over error) {
+) (found Set, lastMismatch, ctxErr error) {
 	interval := RecheckAfter(discovery.MaxTTL(peers))
-	again := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
-	for time.Now().Before(again) {
-		d := min(recheckAddresses, max(time.Until(again), time.Millisecond))
+	nextLookup := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
+	for time.Now().Before(nextLookup) {
+		d := min(recheckAddresses, max(time.Until(nextLookup), time.Millisecond))
 		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))
 		if err := sleep.For(ctx, d); err != nil {
 			return Set{}, mismatch, err

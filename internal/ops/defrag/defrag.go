@@ -304,7 +304,7 @@ func (r *run) choose(ctx context.Context, s survey) (next *step, done bool, _ *e
 // requests, and then wait for the end of that stream.
 func (r *run) checkNoStream(ctx context.Context, m member) *exit.Error {
 	activity, err := r.conn.Cluster.ActivityOf(ctx, m.Member)
-	if err != nil && sleep.Over(ctx) { // the timeout cut the request off, so the metrics are not at fault
+	if err != nil && sleep.Ended(ctx) { // the timeout cut the request off, so the metrics are not at fault
 		return r.failed(err)
 	}
 	if err != nil {

@@ -32,7 +32,7 @@ func (r *run) leaveOut(ctx context.Context, s survey) *exit.Error {
 		if r.requested && !r.leftOut.contains(m) {
 			return refusal
 		}
-		if r.defragments(ctx, m) || sleep.Over(ctx) {
+		if r.defragments(ctx, m) || sleep.Ended(ctx) {
 			return refusal
 		}
 	}

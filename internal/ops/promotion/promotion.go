@@ -163,7 +163,7 @@ func Run(ctx context.Context, cfg Options) (changed bool, id seed.Identity, err 
 		if done || err != nil {
 			return changed, p.id, err
 		}
-		if sleep.Over(ctx) && why.cause != "" {
+		if sleep.Ended(ctx) && why.cause != "" {
 			p.why = why // the timeout has interrupted this step, so its failure is not the cause
 		} else if p.compared && !compared {
 			continue // there is nothing to wait for

@@ -37,7 +37,7 @@ func (l Loop) Run(ctx context.Context, round func() (done bool, _ error)) error 
 		case err == nil:
 			obstacle = nil
 			continue
-		case obstacle == nil || !sleep.Over(ctx): // a request that the timeout cut off is not the cause
+		case obstacle == nil || !sleep.Ended(ctx): // a request that the timeout cut off is not the cause
 			obstacle = err
 		}
 		m := exit.Describe(obstacle)

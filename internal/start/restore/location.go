@@ -32,9 +32,16 @@ type Location struct {
 	AllowEmpty bool
 }
 
-// Standing reports, without any I/O, whether l is known to be a location. Such a setting stays in the
+// KnownBySettings reports, without any I/O, whether l is a location. Such a setting stays in the
 // configuration, and does not show that the operator wants to discard the data that is left.
-func (l *Location) Standing() bool { return l != nil && (l.AllowEmpty || l.Source.NamesLocation()) }
+func (l *Location) KnownBySettings() bool {
+	return l != nil && (l.AllowEmpty || l.Source.NamesLocation())
+}
+
+// KnownBySettingsOrDisk also looks at a local path, and so recognises a directory without a final slash.
+func (l *Location) KnownBySettingsOrDisk() bool {
+	return l != nil && (l.AllowEmpty || l.Source.IsLocation())
+}
 
 // ownChoice is the newest snapshot in this member's view of the location.
 type ownChoice struct {
@@ -52,11 +59,11 @@ type locationChoice struct {
 	obstacle error // why the last attempt had to wait for the location, or nil
 }
 
-// Listed reports whether the snapshot is found by a listing. It may look at a local path.
-func (l *Location) Listed() bool { return l != nil && (l.AllowEmpty || l.Source.IsLocation()) }
-
-// UsesLocation reports whether the snapshot is chosen from a location. It may look at a local path.
-func (s *State) UsesLocation() bool { return s.chosen.name != "" || s.config.Location.Listed() }
+// UsesLocation reports whether this run has chosen its snapshot from a location, or will. It may look
+// at a local path.
+func (s *State) UsesLocation() bool {
+	return s.chosen.name != "" || s.config.Location.KnownBySettingsOrDisk()
+}
 
 // NamedFile reports whether the operator has named one snapshot. That may show only in a listing.
 func (s *State) NamedFile() bool { return s.single || !s.UsesLocation() }
@@ -104,7 +111,7 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 		listing, err := a.listLocation(ctx)
 		return a.stageFollowed(ctx, listing, err, template)
 	}
-	if a.chosen.followed && (!a.own.made || a.heard.followed(a.view, a.own.Offer) != a.chosen.name) {
+	if a.chosen.followed && !a.peerChoiceStillWins() {
 		return a.setChoice(locationChoice{})
 	}
 	if unheard := a.unheard(a.view); len(unheard) > 0 && !a.MembersUnknown {
@@ -112,6 +119,16 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 		a.chosen.listed = time.Now()
 		return nil
 	}
+	return a.stageBestChoice(ctx, template)
+}
+
+// peerChoiceStillWins reports whether the followed snapshot is still the best of all members' choices.
+func (a *attempt) peerChoiceStillWins() bool {
+	return a.own.made && a.heard.followed(a.view, a.own.Offer) == a.chosen.name
+}
+
+// stageBestChoice makes this member's own choice, and reads the best of all members' choices.
+func (a *attempt) stageBestChoice(ctx context.Context, template seed.Snapshot) error {
 	listing, err := a.listLocation(ctx)
 	if err == nil {
 		err = a.chooseOwn(ctx, listing)
@@ -120,8 +137,9 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 		}
 	}
 	followed := a.heard.followed(a.view, a.own.Offer)
+	best := cmp.Or(followed, a.own.Name)
 	switch {
-	case a.ready() && cmp.Or(followed, a.own.Name) == a.chosen.name:
+	case a.ready() && best == a.chosen.name: // Nothing is left to read, so a failed listing does not matter.
 		a.chosen.followed = followed != ""
 		return nil
 	case err != nil:
@@ -134,10 +152,15 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 	case a.own.Name == "":
 		return a.startEmpty()
 	}
-	if err = a.setChoice(locationChoice{name: a.own.Name}); err != nil {
+	return a.stageOwn(ctx, listing, template)
+}
+
+// stageOwn reads the snapshot that this member has chosen.
+func (a *attempt) stageOwn(ctx context.Context, listing *snapshot.Listing, template seed.Snapshot) error {
+	if err := a.setChoice(locationChoice{name: a.own.Name}); err != nil {
 		return err
 	}
-	err = a.stageListed(ctx, listing, template)
+	err := a.stageListed(ctx, listing, template)
 	if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
 		listing.AdviseBefore(e, a.own.before)
 	}
@@ -145,7 +168,7 @@ func (a *attempt) stageFromLocation(ctx context.Context, template seed.Snapshot)
 }
 
 // ready reports whether this member needs nothing more from the location for its present choice.
-func (s *State) ready() bool { return s.chosen.empty || (s.staged != nil && s.staged.There()) }
+func (s *State) ready() bool { return s.chosen.empty || s.hasCopy() }
 
 // chooseOwn makes and announces this member's own choice. Once that snapshot was read or outranked, the
 // choice stays as long as its file does, so that the members converge while new snapshots appear.
@@ -167,12 +190,12 @@ func (a *attempt) follow(name string) error {
 	return a.setChoice(locationChoice{name: name, followed: true, obstacle: a.chosen.obstacle})
 }
 
-// stageFollowed reads the snapshot that a peer has chosen. err is why there is no listing, or nil.
-func (a *attempt) stageFollowed(ctx context.Context, listing *snapshot.Listing, err error, template seed.Snapshot) error {
+// stageFollowed reads the snapshot that a peer has chosen. listErr is why there is no listing, or nil.
+func (a *attempt) stageFollowed(ctx context.Context, listing *snapshot.Listing, listErr error, template seed.Snapshot) error {
 	name := a.chosen.name
 	source := a.config.Location.Source
-	if err == nil && listing.Has(name) {
-		err = a.stageListed(ctx, listing, template)
+	if listErr == nil && listing.Has(name) {
+		err := a.stageListed(ctx, listing, template)
 		if e := exit.Refusal(err); e != nil && e.Status == exit.Unusable {
 			if newest, failed := a.chooseNewest(ctx, listing); failed == nil && newest.File.Name == name {
 				listing.AdviseBefore(e, newest.Before)
@@ -184,17 +207,17 @@ func (a *attempt) stageFollowed(ctx context.Context, listing *snapshot.Listing, 
 	if staged, _ := seed.FindStaged(ctx, a.Dir, template); staged != nil { // the wait reports an ended context
 		return a.useStaged(staged, 0)
 	}
-	if err == nil {
-		err = &exit.Error{
-			Status: exit.Disagree, Reason: exit.ReasonSnapshotNotShared, Msg: "another member restores a snapshot that is not in " + source.Name,
-			Details: []string{exit.Detail("snapshot", name), exit.Detail("newest here", a.own.Name)},
-			Hints: []string{
-				"all nodes must see the same location: check the mount, or the bucket and the endpoint",
-				"if the snapshot was deleted after a member committed to it, put it back or run etcdinit withdraw there",
-			},
-		}
+	if listErr != nil {
+		return a.awaitLocation(ctx, listErr)
 	}
-	return a.awaitLocation(ctx, err)
+	return a.awaitLocation(ctx, &exit.Error{
+		Status: exit.Disagree, Reason: exit.ReasonSnapshotNotShared, Msg: "another member restores a snapshot that is not in " + source.Name,
+		Details: []string{exit.Detail("snapshot", name), exit.Detail("newest here", a.own.Name)},
+		Hints: []string{
+			"all nodes must see the same location: check the mount, or the bucket and the endpoint",
+			"if the snapshot was deleted after a member committed to it, put it back or run etcdinit withdraw there",
+		},
+	})
 }
 
 // stageListed reads the chosen file. If that is gone, the next attempt lists the location again.
@@ -288,7 +311,8 @@ func (a *attempt) awaitLocation(ctx context.Context, obstacle error) error {
 			Status: exit.Write, Reason: exit.ReasonSnapshotUnreadable, Msg: "cannot read " + a.awaitedLocation(), Err: obstacle,
 		}
 	}
-	if exit.Refusal(obstacle) != nil && (ctx.Err() == nil || a.chosen.obstacle == nil) { // the end of the time is no cause
+	keepEarlier := ctx.Err() != nil && a.chosen.obstacle != nil // The end of the time is no cause.
+	if exit.Refusal(obstacle) != nil && !keepEarlier {
 		a.chosen.obstacle = obstacle
 	}
 	if a.Barrier != nil && a.Unread(a.view) {
