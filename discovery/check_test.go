@@ -4,6 +4,9 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/discovery"
 )
@@ -149,4 +152,14 @@ func TestCheck(t *testing.T) {
 	if err := discovery.Check(nil, 0); kind(err) != retry {
 		t.Errorf("no peers: got %v", err)
 	}
+}
+
+// Two peers are too few to suggest a wildcard record. One may have the other's old address.
+func TestTwoPeersAtOneAddressMayBeCached(t *testing.T) {
+	peers := named3()[:2]
+	peers[1].Addrs = peers[0].Addrs
+	peers[1].TTL = time.Hour
+	var refusal *discovery.Error
+	require.ErrorAs(t, discovery.Check(peers, 2), &refusal)
+	require.Equal(t, time.Hour, refusal.Stale)
 }
