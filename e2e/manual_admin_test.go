@@ -38,9 +38,22 @@ func (a *admin) fill(text, placeholder, value string) string {
 	return strings.ReplaceAll(text, placeholder, value)
 }
 
+// dropFinalNewlines does what some editors do to the files that the manual appends to.
+const dropFinalNewlines = `for file in /etc/etcd/etcdinit.env /etc/etcd/tls/ca.crt; do
+	if [ -s $file ] && [ -z "$(tail -c 1 $file)" ]; then truncate -s -1 $file; fi
+done
+`
+
+// secretsFolder is where the production example creates its CA. The reader works there from then on.
+const secretsFolder = "etcd-secrets"
+
 // shellArgs are the arguments of env for a new shell with the setup's umask.
 func (a *admin) shellArgs(commands string) []string {
-	return []string{"-i", fakesystemd.Path, "timeout", "3m", "sh", "-ec", "umask " + a.umask + "\n" + commands}
+	prelude := fmt.Sprintf("umask %s; [ ! -d %[2]s ] || cd %[2]s\n", a.umask, secretsFolder)
+	if a.noFinalNewline {
+		prelude += dropFinalNewlines
+	}
+	return []string{"-i", fakesystemd.Path, "timeout", "3m", "sh", "-ec", prelude + commands}
 }
 
 func (a *admin) try(commands string, h *lab.Host) lab.Result {
@@ -60,6 +73,19 @@ func (a *admin) run(commands string, hosts ...*lab.Host) string {
 		require.Zero(a.t, result.Status, "%s: %s\n%s%s", hosts[i].Name, commands, result.Stdout, result.Stderr)
 	}
 	return results[0].Stdout
+}
+
+// pasted makes commands continue after an error, as in the reader's shell.
+func pasted(commands string) string { return "set +e\n" + commands }
+
+// wantRefusal pastes a block on these hosts. Each must report that a check has failed.
+func (a *admin) wantRefusal(block string, hosts ...*lab.Host) {
+	a.t.Helper()
+	for _, h := range hosts {
+		result := a.try(pasted(block), h)
+		require.Contains(a.t, result.Stdout, "FAILED", "%s: %s\n%s", h.Name, block, result.Stderr)
+		require.NotZero(a.t, result.Status, "%s: %s", h.Name, block)
+	}
 }
 
 // await repeats commands until they succeed, and returns their output.

@@ -66,6 +66,7 @@ func TestManualRareTasks(t *testing.T) {
 			{"drill", (*admin).drill},
 			{"new CA", (*admin).changeCA},
 			{"new machine", (*admin).replaceMachine},
+			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
 		})
 	})
 	t.Run(quickStartSetup.name, func(t *testing.T) {
@@ -74,6 +75,7 @@ func TestManualRareTasks(t *testing.T) {
 			{"defragment", (*admin).defragment},
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
+			{"give up going back", (*admin).giveUpGoingBack},
 			{"authentication", (*admin).turnOnAuthentication},
 			{"restore", (*admin).restoreByHand},
 		})
@@ -81,6 +83,7 @@ func TestManualRareTasks(t *testing.T) {
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
 		followManual(t, existingClusterSetup, []manualTask{
 			{"move to DNS", (*admin).moveToDNS},
+			{"total loss with DNS", (*admin).restoreAutomatically},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
 		})
 	})

@@ -94,8 +94,13 @@ func (a *admin) changePassword() {
 	steps := a.read(operationsPage + "#change-roots-password")
 	const password = "battery-staple"
 	a.appendTo(steps.Inline("new-password"), password, a.members...)
+	oldPassword := a.run("cat /etc/etcd/root-password", a.members[0])
+	install := a.asEtcdRoot(steps.Block("new-password"))
+	a.wantRefusal(install, a.members[0]) // etcd still has the old password.
 	a.run(a.asEtcdRoot(steps.Block("passwd")), a.members[0])
-	a.run(steps.Block("new-password"), a.members...)
+	a.run(install, a.members...)
+	a.wantRefusal(install, a.members[0])
+	require.Equal(a.t, oldPassword, a.run("cat /etc/etcd/root-password.old", a.members[0]))
 	a.run(steps.Follow("backup.md#save-a-snapshot").Block("save"), a.members[1])
 
 	a.run(a.asEtcdRoot("ETCDCTL_USER=root:"+password+" etcdctl user list"), a.members[0])

@@ -136,9 +136,8 @@ no_etcd() { ! pod_processes "$1"; }
 # lose_disks N...: these nodes come back with an empty data directory.
 lose_disks() {
 	local n
-	for n in "$@"; do sh_on "$n" 'mv /etc/kubernetes/manifests/etcd.yaml /srv/'; done
-	for n in "$@"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
-	for n in "$@"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete; mv /srv/etcd.yaml /etc/kubernetes/manifests/'; done
+	stop_pods "$@"
+	for n in "$@"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'; done
 }
 
 # rewritten N COMMAND...: run a command that changes the manifest, and wait for the new pod.
@@ -190,6 +189,32 @@ halt() {
 	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
 }
 
+# stop_pods N...: move the manifests out, and wait for etcd's end.
+stop_pods() {
+	local n
+	for n in "$@"; do sh_on "$n" 'mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml'; done
+	for n in "$@"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
+}
+
+# after_a_failed_halt: the reader names a missing snapshot, and continues. The cluster and its backups keep running.
+after_a_failed_halt() {
+	put before-the-slip
+	refused_everywhere "$(block "$page" halt | sed 's/snapshot status/& missing.db/')"
+	refused_everywhere "$(block "$page" aside)"
+	sh_every 'test -d /var/lib/etcd/member; systemctl is-active etcdinit-snapshot.timer'
+	has before-the-slip
+}
+
+# unpatched_keeps_its_data N: stock etcd would start empty, so no block may move its data.
+unpatched_keeps_its_data() {
+	refused "$1" "$(block "$page" halt)"
+	stop_pods "$1"
+	refused "$1" "$(block "$page" aside)"
+	refused "$1" "$(block "$page" failed-upgrade)"
+	sh_on "$1" 'test -d /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	healthy
+}
+
 # go_back_from_s3: the page's test of the restore, with a mark, S3 and encryption. It first lacks the key, and is undone.
 go_back_from_s3() {
 	local n id setting
@@ -204,22 +229,29 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 	put after-the-snapshot
 	id=$(cluster_id "$n")
 
+	after_a_failed_halt
 	halt
+	refused_everywhere "$(block "$page" halt)"
 	sh_every 'mv /etc/etcd/backup-key.txt /srv/'
 	sh_every "$(block "$page" aside)"
 	until_ok 120 "the missing key" on_any log backup-key.txt
-	halt
+	stop_pods "${machines[@]}"
 	sh_every 'mv -T /var/lib/etcd-before-restore-*/member /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	healthy
 	has after-the-snapshot
 	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
 
-	halt
 	sh_every 'mv /srv/backup-key.txt /etc/etcd/'
+	halt
 	sh_every "$(block "$page" aside)"
 	healthy
 	has only-in-s3
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
+
+	put after-the-restore
+	refused_everywhere "$(block "$page" aside)"
+	sh_every 'test -d /var/lib/etcd/member; test -e /var/lib/etcd/.etcd-volume'
+	has after-the-restore
 }
 
 # late_volume: the pods start before the hosts mount the marked data volumes, and must then find their data.
@@ -228,7 +260,7 @@ late_volume() {
 	local -A waiting
 	put before-the-late-mount
 	id=$(cluster_id "${machines[0]}")
-	halt
+	stop_pods "${machines[@]}"
 	sh_every 'mv /var/lib/etcd /srv/volume; mkdir -m 0700 /var/lib/etcd; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	for n in "${machines[@]}"; do
 		until_ok 120 "the wait for the volume on machine $n" shows "$n" log 'there is no file .etcd-volume'
@@ -270,7 +302,12 @@ with_kubeadm() {
 	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
 	step "$page: a lost disk is replaced"
 	id=$(member_id $first)
+	stop_pods $first 43
+	refused $first "$(block "$page" failed-upgrade)" # The remaining member has no quorum.
+	sh_on 43 'mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	until_ok 120 "the quorum" ctl 43 endpoint health
 	rewritten $first sh_on $first "$(block "$page" failed-upgrade)"
+	refused $first "$(block "$page" failed-upgrade)"
 	has before
 	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
 	sh_on $first 'test -s /var/lib/etcd-before-replacement-*/member/snap/db'
@@ -281,6 +318,7 @@ with_kubeadm() {
 	rewritten $first kubeadm_on $first 'etcd local'
 	sh_on $first "$(block "$page" check)"
 	saw /etc/kubernetes/patches/
+	unpatched_keeps_its_data $first
 	for n in "${machines[@]}"; do rewritten "$n" kubeadm_on "$n" 'etcd local' '' /etc/kubernetes/patches; done
 	! grep -F /etc/kubernetes/patches/ "$dir/last" || fail "members warns although the manifest has the prefix"
 	all_disks upgraded

@@ -50,6 +50,18 @@ sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "
 # sh_every COMMANDS: the same on all machines at once.
 sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $1"; }; }
 
+# refused N COMMANDS: paste a block, without set -e. It must report that a check has failed.
+refused() {
+	! on "$1" bash -c "$2" >"$dir/last" 2>&1 || fail "machine $1: this is not refused: $2"
+	saw FAILED
+}
+
+# refused_everywhere COMMANDS: the same on all machines.
+refused_everywhere() {
+	local n
+	for n in "${machines[@]}"; do refused "$n" "$1"; done
+}
+
 # saw TEXT: the last commands have printed it.
 saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 

@@ -76,7 +76,6 @@ outdated_list() {
 # move_aside: the first two steps of going back to the newest snapshot in S3.
 move_aside() {
 	sh_every "$(block docs/backup.md choose | sed "s|^SNAPSHOT=.*|SNAPSHOT=$bucket|")"
-	sh_every 'systemctl stop etcd'
 	sh_every "$(block docs/backup.md aside)"
 }
 
@@ -89,6 +88,7 @@ go_back() {
 	move_aside
 	sh_every 'mv /etc/etcd/backup-key.txt /srv/; systemctl start --no-block etcd'
 	until_ok 60 "the missing key" on_any log backup-key.txt
+	refused_everywhere "$(block docs/backup.md resume)"
 	sh_every 'systemctl stop etcd; cd /var/lib/etcd/default; mv member.before-restore-*/* .'
 	sh_every 'mv /srv/backup-key.txt /etc/etcd/; systemctl start etcd'
 	sh_every "$(block docs/backup.md resume)"

@@ -38,13 +38,17 @@ type Manager struct {
 	environment []string            // NAME=value, for all services
 	units       map[string]unit     // the units that were read since the last reload
 	services    map[string]*service // the last start of each
+	timers      map[string]bool     // whether each is active
 }
 
 // Install replaces the systemctl of a host, which must have its own /usr, /etc, /run and /var/lib.
 // All services get these variables, as with DefaultEnvironment=.
 func Install(tb testing.TB, host *lab.Host, environment ...string) *Manager {
 	tb.Helper()
-	m := &Manager{host: host, environment: environment, units: map[string]unit{}, services: map[string]*service{}}
+	m := &Manager{
+		host: host, environment: environment,
+		units: map[string]unit{}, services: map[string]*service{}, timers: map[string]bool{},
+	}
 	host.Write("systemctl", client)
 	host.MustRun("install", "systemctl", "/usr/bin/")
 	listener := host.Listen(address)
@@ -146,8 +150,28 @@ func (m *Manager) apply(verb, name string, o options) error {
 	case "is-enabled":
 		_, err := shell(m.host, `test -L "$1"`, u.enableLink())
 		return err
+	case "is-active":
+		if !m.isActive(name) {
+			return errors.New("inactive")
+		}
+		return nil
 	}
 	return errors.ErrUnsupported
+}
+
+func (m *Manager) isActive(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s := m.services[name]; s != nil {
+		return s.active()
+	}
+	return m.timers[name]
+}
+
+func (m *Manager) setTimer(name string, active bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.timers[name] = active
 }
 
 func (m *Manager) enable(u unit, o options) error {
@@ -172,6 +196,7 @@ func (m *Manager) disable(u unit, o options) error {
 
 func (m *Manager) start(u unit, o options) error {
 	if path.Ext(u.name()) == ".timer" {
+		m.setTimer(u.name(), true)
 		return nil
 	}
 	m.mu.Lock()
@@ -189,6 +214,10 @@ func (m *Manager) start(u unit, o options) error {
 
 // stop ends a service, and those that it has pulled in.
 func (m *Manager) stop(name string) {
+	if path.Ext(name) == ".timer" {
+		m.setTimer(name, false)
+		return
+	}
 	for _, each := range append([]string{name}, m.wants(name)...) {
 		if s := m.lastStart(each); s != nil {
 			s.stop()

@@ -137,6 +137,16 @@ func (s *service) running() bool {
 	}
 }
 
+// active reports whether the service has sent READY=1, and still runs.
+func (s *service) active() bool {
+	select {
+	case <-s.ready:
+		return s.running()
+	default:
+		return false
+	}
+}
+
 func (s *service) stop() {
 	s.signal(syscall.SIGTERM)
 	<-s.ended
