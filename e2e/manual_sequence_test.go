@@ -65,6 +65,7 @@ func TestManualRareTasks(t *testing.T) {
 		followManual(t, productionSetup, []manualTask{
 			{"drill", (*admin).drill},
 			{"new CA", (*admin).changeCA},
+			{"lost password", (*admin).resetLostPassword},
 			{"new machine", (*admin).replaceMachine},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
 		})
@@ -73,11 +74,13 @@ func TestManualRareTasks(t *testing.T) {
 		followManual(t, quickStartSetup, []manualTask{
 			{"skipped minor", (*admin).skipMinor},
 			{"defragment", (*admin).defragment},
+			{"shutdown", (*admin).shutDown},
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
 			{"give up going back", (*admin).giveUpGoingBack},
 			{"authentication", (*admin).turnOnAuthentication},
 			{"restore", (*admin).restoreByHand},
+			{"other disks", (*admin).moveDataAndWAL},
 		})
 	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {

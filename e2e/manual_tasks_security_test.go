@@ -105,3 +105,18 @@ func (a *admin) changePassword() {
 
 	a.run(a.asEtcdRoot("ETCDCTL_USER=root:"+password+" etcdctl user list"), a.members[0])
 }
+
+func (a *admin) resetLostPassword() {
+	steps := a.read(operationsPage + "#a-lost-root-password")
+	a.run("echo forgotten >"+steps.Inline("/etc/etcd/root-password"), a.members...)
+	issue := steps.Follow("clients.md#kube-apiserver").Block("apiserver-certificate")
+	issue = a.fill(issue, "/CN=kube-apiserver", steps.Inline("/CN=root"))
+	a.run(a.fill(issue, "apiserver-etcd-client", "root"), a.desk)
+	a.copyFiles("root.crt root.key", a.desk, a.members[0])
+
+	change := steps.Follow("#change-roots-password")
+	a.appendTo(change.Inline("new-password"), "found-again", a.members...)
+	const withCertificate = "unset ETCDCTL_USER; ETCDCTL_CERT=root.crt ETCDCTL_KEY=root.key\n"
+	a.run(a.asEtcdRoot(withCertificate+change.Block("passwd")), a.members[0])
+	a.run(a.asEtcdRoot(change.Block("new-password")), a.members...)
+}
