@@ -8,6 +8,7 @@
 suite=e2e/$(basename "$(dirname "$0")")
 lab=etcdinit-sd-$$
 dir=$(mktemp -d "${TMPDIR:-/var/tmp}/$lab-XXXXXX")
+base_root=$dir/base # the common root of new machines
 declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
 nameserver=
@@ -16,11 +17,11 @@ servers=() # other processes beside the machines
 fail() { echo "$suite: $*" >&2; exit 1; }
 step() { echo "$suite: $(printf '%4d s' $SECONDS)  $*"; }
 
-# lab_root FILE: a Debian root with systemd, as a tar archive; kept, for it takes a minute.
+# lab_root FILE [PACKAGE,...]: a Debian root with systemd, as a tar archive; kept, for it takes a minute.
 lab_root() {
 	[ ! -s "$1" ] || return 0
 	mkdir -p "$(dirname "$1")"
-	mmdebstrap --quiet --variant=minbase --include=systemd,systemd-sysv,dbus,iproute2,adduser bookworm "$dir/root.tar" >"$dir/mmdebstrap.log" 2>&1 ||
+	mmdebstrap --quiet --variant=minbase --include="systemd,systemd-sysv,dbus,iproute2,adduser${2:+,$2}" bookworm "$dir/root.tar" >"$dir/mmdebstrap.log" 2>&1 ||
 		{ tail -n 5 "$dir/mmdebstrap.log" >&2; fail "no Debian root could be made"; }
 	mv "$dir/root.tar" "$1"
 }
@@ -66,7 +67,7 @@ servers_down() {
 # machine N: the root of a new machine 192.0.2.N over the common one.
 machine() {
 	mkdir -p "$dir/$1"/{upper,work,tree}
-	mount -t overlay "$lab-$1" -o "lowerdir=$dir/base,upperdir=$dir/$1/upper,workdir=$dir/$1/work" "$dir/$1/tree"
+	mount -t overlay "$lab-$1" -o "lowerdir=$base_root,upperdir=$dir/$1/upper,workdir=$dir/$1/work" "$dir/$1/tree"
 	echo "host-$1" >"$dir/$1/tree/etc/hostname"
 	printf '127.0.0.1 localhost\n127.0.1.1 host-%s\n' "$1" >"$dir/$1/tree/etc/hosts"
 	echo 'nameserver 192.0.2.53' >"$dir/$1/tree/etc/resolv.conf"
@@ -95,7 +96,8 @@ on() {
 	local machine=$1 init
 	shift
 	ran "${!#}"
-	init=$(pgrep -P "${booted[$machine]}" | head -n 1) || return 75
+	# Until it has become systemd, a child of systemd-nspawn may still have this host's root and network.
+	init=$(pgrep -x -P "${booted[$machine]}" systemd | head -n 1) || return 75
 	[ -n "$init" ] || return 75
 	timeout "${command_limit:-150}" nsenter -t "$init" -m -u -i -n -p -C -r -w env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 TERM=dumb SYSTEMD_PAGER=cat SYSTEMD_COLORS=0 sh -c 'cd /srv/etcdinit 2>/dev/null; exec "$@"' sh "$@"
 }

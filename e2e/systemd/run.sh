@@ -2,12 +2,13 @@
 # run.sh: the units of deploy/systemd on real systemd: three booted Debian machines and a DNS server.
 #
 # First Debian's etcd-server, whose package starts its own cluster, then the reader's own units (own-unit.sh, restricted-units.sh),
+# the examples for automation (provisioning.sh),
 # a current etcd with each of the other setups, then the production example (production.sh). The commands are those of
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted forms production drill addresses retries packages
-#   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar)
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted provisioning forms production drill addresses retries packages
+#   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar), and that of provisioning.sh beside it
 #
 # Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
 # apt-get for Debian's etcd and node_exporter.
@@ -22,7 +23,7 @@ finish() {
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
 		for n in "${!booted[@]}"; do rm -rf "${dir:?}/$n"/{tree,work}; done
-		rm -rf "${dir:?}"/{base,source,older,release}
+		rm -rf "${dir:?}"/{base,provisioning-base,source,older,release}
 		echo "e2e/systemd: the logs and what the machines wrote are in $dir" >&2
 	fi
 	exit "$1"
@@ -39,6 +40,7 @@ backup=docs/backup.md
 # The release to which the machines upgrade from a test build.
 release=$(tools/version | tr -d v)
 settings=/etc/etcd/etcdinit.env
+root_archive=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
 ran=$dir/ran
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
@@ -50,6 +52,8 @@ ran=$dir/ran
 . e2e/systemd/restricted-units.sh
 # shellcheck source=e2e/systemd/removal.sh
 . e2e/systemd/removal.sh
+# shellcheck source=e2e/systemd/provisioning.sh
+. e2e/systemd/provisioning.sh
 
 # The manual's block that checks the cluster, and how etcdctl reaches a machine's own etcd.
 health=health etcdctl=(etcdctl --endpoints=http://localhost:2379)
@@ -154,6 +158,23 @@ reboot_without_dns() {
 	for n in "${machines[@]}"; do
 		until_ok 60 "etcd on machine $n after the reboot" on "$n" sh -c '[ "$(cat /proc/$(systemctl show etcd -P MainPID)/comm)" = etcd ]'
 	done
+}
+
+# full_root_disk KEY: etcd restarts and a snapshot is saved, while the directories that the units use on the root
+# disk have no room. Without free inodes, mkdir fails as it does on a full ext4.
+full_root_disk() {
+	local n=${machines[0]} full=(/tmp /var/tmp /var/lib/etcdinit) path
+	for path in "${full[@]}"; do
+		on "$n" mount -t tmpfs -o nr_inodes=1 full "$path"
+		! on "$n" mkdir "$path/room" 2>/dev/null || fail "$path is not full"
+	done
+	on "$n" systemctl restart etcd || { on "$n" journalctl -u etcd -u etcdinit -n 10 >&2; fail "a full root disk stops the restart"; }
+	healthy "$1"
+	must "$n" location
+	save "$n"
+	[ -n "$(snapshots)" ] || fail "a full root disk stops the backup"
+	rm -r "$dir/shared/snapshots"
+	on "$n" umount "${full[@]}"
 }
 
 # lose_disk UNIT: the second machine loses its disk and refuses.
@@ -428,6 +449,7 @@ forms() {
 		exec) exposure etcd.service "(exec/etcd.service)" ;;
 		esac
 		[ "$(on 21 stat -c %U:%a /var/lib/etcd)" = etcd:700 ] || fail "$form: /var/lib/etcd is $(on 21 stat -c %U:%a /var/lib/etcd)"
+		full_root_disk $form
 		reboot_without_dns
 		records
 		healthy $form
@@ -446,7 +468,7 @@ forms() {
 		case $form in
 		oneshot | exec) [ "$(on 22 systemctl show $unit -P NRestarts)" = 0 ] || fail "$form: 42 was tried again" ;;
 		esac
-		step "$form: healthy, healthy after a reboot without DNS, 42 for a lost disk"
+		step "$form: healthy, also with a full root disk and after a reboot without DNS, 42 for a lost disk"
 	done
 }
 
@@ -503,9 +525,9 @@ with_rpm() {
 }
 
 step "build"
-lab_root "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
-mkdir "$dir/base"
-tar -C "$dir/base" -xpf "${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}"
+lab_root "$root_archive"
+mkdir "$base_root"
+tar -C "$base_root" -xpf "$root_archive"
 # here COMMANDS: on this machine, in a copy of the project. Its rpm has no database of packages here,
 # and installs into the root of the machine $into.
 mkdir "$dir/source"
@@ -538,12 +560,13 @@ build $packages older
 ! wanted forms packages || build $manual release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..72}
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..72} {80..86}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
 if wanted own-debian; then own_debian; fi
 if wanted restricted; then restricted_units; fi
+if wanted provisioning; then provisioning; fi
 current_machines
 if wanted forms; then
 	alone

@@ -1,0 +1,209 @@
+# provisioning.sh: the examples of deploy/systemd/provisioning on booted machines. To be sourced by run.sh.
+#
+# Ansible and cloud-init are installed only in those machines. One of them is the reader's workstation, which
+# runs Ansible over ssh and serves the downloads.
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # run.sh sets and reads the variables
+
+examples=deploy/systemd/provisioning
+workstation=80
+workstation_clone=$dir/$workstation/tree/srv/etcdinit
+downloads=http://192.0.2.$workstation:8000
+# This differs from the examples' domain, so that their variables must work.
+provisioned_domain=example.test
+
+# provisioning_root: unpack a root with the provisioning tools into $base_root.
+provisioning_root() {
+	local archive
+	archive=$(dirname "$root_archive")/provisioning-root.tar
+	lab_root "$archive" ansible-core,python3-apt,openssh-client,openssh-server,curl,cloud-init
+	mkdir "$base_root"
+	tar -C "$base_root" -xpf "$archive"
+	# cloud-init's services would look for a metadata service. Either line alone prevents that.
+	touch "$base_root/etc/cloud/cloud-init.disabled"
+	echo 'datasource_list: [None]' >"$base_root/etc/cloud/cloud.cfg.d/99-no-metadata.cfg"
+
+	mkdir -p "$base_root/root/.ssh"
+	chroot "$base_root" ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+	cp "$base_root"/root/.ssh/{id_ed25519.pub,authorized_keys}
+	echo "* $(cat "$base_root/etc/ssh/ssh_host_ed25519_key.pub")" >"$base_root/root/.ssh/known_hosts"
+	# pam_loginuid fails in a container that a logged-in user has started.
+	sed -i /pam_loginuid/d "$base_root/etc/pam.d/sshd"
+}
+
+# start_workstation: boot it with a clone and a web server for the package and etcd's archive.
+start_workstation() {
+	local machines=("$workstation")
+	start_machines
+	cp -r --parents deploy/systemd "$workstation_clone/"
+	cp $examples/ansible.yaml "$workstation_clone/"
+	cp "$dir"/older/*.deb "$workstation_clone/etcdinit.deb"
+	tar -C "$tools" -ch etcd-3.7/{etcd,etcdctl} | gzip -1 >"$workstation_clone/etcd-linux-amd64.tar.gz"
+	on $workstation systemd-run --quiet python3 -m http.server --directory /srv/etcdinit 8000
+	until_ok 60 "the web server" on $workstation curl -fsSI $downloads/etcdinit.deb
+}
+
+# unprovisioned_machines N...: boot machines without etcd and etcdinit, and add their records.
+unprovisioned_machines() {
+	machines=("$@")
+	records
+	sed -i "s/example\.org/$provisioned_domain/g" "$dir/dns.conf"
+	dns_down
+	dns_up "$dir/dns.conf"
+	start_machines
+}
+
+# play [OPTION...]: run the playbook. Its output is in $dir/play.
+play() {
+	command_limit=600 on $workstation env ANSIBLE_PIPELINING=1 ansible-playbook --user root \
+		-e "domain=$provisioned_domain etcd_url=$downloads/etcd-linux-amd64.tar.gz" "$@" ansible.yaml </dev/null >"$dir/play" 2>&1
+}
+play_fail() { cat "$dir/play" >&2; fail "the playbook $*"; }
+play_passes() { play -i inventory "$@" || play_fail "fails"; }
+
+# play_refuses CAUSE [OPTION...]: the playbook fails, and its output matches the cause.
+play_refuses() {
+	! play -i inventory "${@:2}" || play_fail "succeeds despite: $1"
+	grep -q "^fatal.*$1" "$dir/play" || play_fail "does not report: $1"
+}
+
+# play_is_idle [OPTION...]: the playbook passes, and reports no change on any host.
+play_is_idle() {
+	play_passes "$@"
+	[ "$(grep -c ' changed=0 ' "$dir/play")" = 3 ] || play_fail "changes something again"
+}
+
+# etcd_time N PROPERTY: a monotonic timestamp of etcd.service. All machines share that clock.
+etcd_time() { on "$1" systemctl show etcd -P "$2TimestampMonotonic"; }
+
+playbook_refusals() {
+	! play || play_fail "succeeds without an inventory"
+
+	cp "$dir"/etcd-server*.deb "$dir/83/tree/srv/"
+	quietly 83 'dpkg -i /srv/etcd-server*.deb; systemctl is-active etcd'
+	play_refuses "Another etcd.*/lib/systemd/system/etcd.service"
+	quietly 83 'dpkg --purge etcd-server'
+
+	quietly 82 "mkdir /etc/etcd; printf 'ETCDINIT_SIZE=3\n ETCDINIT_SIZE=\"5\"' >$settings"
+	play_refuses 'has ETCDINIT_SIZE=..5.., not 3'
+	every test ! -e /usr/bin/etcdinit || fail "a refused run has installed the package"
+	on 82 rm "$settings"
+
+	play_refuses wrong.$provisioned_domain -e domain=wrong.$provisioned_domain
+	every test ! -e /etc/etcd/etcd.yaml || fail "the playbook has written a wrong domain"
+	step "Ansible: Debian's etcd, a conflicting size and a wrong domain each fail the run"
+}
+
+playbook_bootstrap() {
+	# The first host already waits for the wrong domain, the second has a setting of its own, and the third
+	# has the size of an earlier inventory.
+	quietly 81 "$(block "$manual" exec | sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
+	quietly 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
+	quietly 83 "printf '%s\n' '# BEGIN etcdinit playbook' ETCDINIT_SIZE=1 '# END etcdinit playbook' >$settings"
+	play_passes --forks 1
+	quietly 83 'etcdinit members'
+	put ansible
+	healthy ansible
+	every sh -ec ". $settings; test \$ETCDINIT_SIZE = 3" || fail "a host lacks the size"
+	quietly 81 'grep wrong /etc/etcd/etcd.yaml.*~'
+	quietly 82 ". $settings; test \$ETCDINIT_IF_RUNNING = replace"
+	[ "$(on 82 stat -c %a "$settings")" = 600 ] || fail "the playbook has changed the mode of $settings"
+	step "Ansible: the corrected run boots the cluster with one fork, and keeps the hosts' settings"
+
+	play_is_idle
+	play_is_idle --check
+	step "Ansible: a second run and --check change nothing"
+}
+
+playbook_rolling_change() {
+	local n ready
+	echo 'listen-metrics-urls: http://127.0.0.1:2381' >>"$workstation_clone/deploy/systemd/config-file/etcd.yaml"
+
+	# While the first member cannot start, a restart of another one would cost the quorum.
+	quietly 81 'systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/away'
+	ready=$(etcd_time 82 ActiveEnter)
+	play_refuses 'has an empty data directory'
+	[ "$(etcd_time 82 ActiveEnter)" = "$ready" ] || fail "the playbook has restarted a member while another was down"
+	quietly 81 'mv -T /var/lib/etcd/away /var/lib/etcd/default'
+
+	# This run changes no file, and must still make up for those restarts.
+	play_passes
+	every curl -fsS -o /dev/null http://127.0.0.1:2381/health || fail "a member lacks the new setting"
+	for n in 82 83; do
+		[ "$(etcd_time $n ActiveExit)" -gt "$(etcd_time $((n - 1)) ActiveEnter)" ] || fail "machine $n stopped before the previous one was ready"
+	done
+	healthy ansible
+	step "Ansible: a change waits for a healthy cluster, restarts one member at a time, and keeps the key"
+}
+
+with_playbook() {
+	unprovisioned_machines 81 82 83
+	printf '[etcd]\n192.0.2.[81:83]\n' >"$workstation_clone/inventory"
+	playbook_refusals
+	playbook_bootstrap
+	playbook_rolling_change
+	own_poweroff
+}
+
+# user_data_script: the script that cloud-init makes of runcmd, with the lab's domain and downloads.
+user_data_script() {
+	on $workstation python3 -c 'import sys; from cloudinit import util; print(util.shellify(util.load_yaml(sys.stdin.read())["runcmd"]))' <$examples/cloud-init.yaml |
+		sed "s/^DOMAIN=.*/DOMAIN=$provisioned_domain/; s|https://downloads.example.org|$downloads|; s|https://github.com/[^ ]*-linux-|$downloads/etcd-linux-|"
+}
+
+# adds_only_the_size N COMMANDS: they add the size to a file without a final newline, and keep an existing size.
+adds_only_the_size() {
+	local restore=ETCDINIT_RESTORE_SNAPSHOT=$location/
+	quietly "$1" "printf ETCDINIT_SIZE=5 >$settings"
+	quietly "$1" "$2"
+	[ "$(on "$1" cat "$settings")" = ETCDINIT_SIZE=5 ] || fail "an existing size was overridden by: $2"
+	quietly "$1" "printf $restore >$settings"
+	quietly "$1" "$2"
+	[ "$(on "$1" cat "$settings")" = "$restore"$'\nETCDINIT_SIZE=3' ] || fail "the size was not added after the restore by: $2"
+}
+
+# ignition_size N: the drop-in of the Ignition example that sets the size, on a running member.
+ignition_size() {
+	sed '1,/name: size.conf/d; /contents:/d' $examples/butane.yaml |
+		install -D -m 0644 /dev/stdin "$dir/$1/tree/etc/systemd/system/etcd.service.d/size.conf"
+	quietly "$1" "rm $settings; systemctl daemon-reload; systemctl restart etcd"
+	quietly "$1" "runuser -u etcd -- grep -x ETCDINIT_SIZE=3 $settings"
+	adds_only_the_size "$1" 'systemctl restart etcd'
+}
+
+with_user_data() {
+	local script status=0
+	quietly $workstation "unshare --net cloud-init schema --config-file $examples/cloud-init.yaml"
+	script=$(user_data_script)
+	[[ $script != *https://* ]] || fail "the user data downloads from another host: $script"
+	unprovisioned_machines 84 85 86
+	! on 84 sh -c "${script/etcd-linux/missing}" >/dev/null 2>&1 || fail "the user data continues after a failed download"
+	every sh -c "$script" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the user data fails"; }
+	until_ok 90 "a cluster from the user data" every etcdinit members
+	put user-data
+
+	quietly 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
+	adds_only_the_size 85 "$script"
+	quietly 85 'grep "# mine" /etc/etcd/etcd.yaml; grep "# mine" /etc/systemd/system/etcd.service'
+	ignition_size 86
+	healthy user-data
+
+	quietly 84 'etcdinit members remove etcd-3'
+	on 84 etcdinit members >"$dir/last" 2>&1 || status=$?
+	[ $status = 34 ] || { cat "$dir/last" >&2; fail "members exits with $status although a member is missing"; }
+	every test ! -e /var/log/cloud-init.log || fail "cloud-init's services have run"
+	own_poweroff
+	step "cloud-init: the user data is valid, boots a cluster, and keeps existing settings"
+}
+
+provisioning() {
+	local base_root=$dir/provisioning-base health=members started=$SECONDS
+	provisioning_root
+	start_workstation
+	step "booted a workstation with $(on $workstation dpkg-query -Wf '${Package} ${Version} ' ansible-core cloud-init)"
+	with_playbook
+	with_user_data
+	machines=("$workstation")
+	own_poweroff
+	echo "ci: the playbook and the user data have each booted a cluster; their scenarios took $((SECONDS - started)) s"
+}
