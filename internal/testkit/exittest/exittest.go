@@ -12,7 +12,9 @@ import (
 func WantRefusal(t *testing.T, err error, status exit.Status, reason string, words ...string) {
 	t.Helper()
 	e := exit.Refusal(err)
-	if got := exit.Of(err); got != status || (reason != "" && (e == nil || string(e.Reason) != reason)) {
+	hasReason := e != nil && string(e.Reason) == reason
+	reasonFits := reason == "" || hasReason
+	if got := exit.Of(err); got != status || !reasonFits {
 		t.Fatalf("status %d, want %d (%s): %v", got, status, reason, err)
 	}
 	text := err.Error()

@@ -257,7 +257,9 @@ func additional(m *dns.Msg, rrs []dns.RR, onlyA bool) {
 		done[srv.Target] = true
 		found, _ := lookup(rrs, srv.Target)
 		for _, a := range found {
-			if t := a.Header().Rrtype; t == dns.TypeA || t == dns.TypeTXT || (t == dns.TypeAAAA && !onlyA) { // Consul adds TXT records
+			t := a.Header().Rrtype
+			isWantedAddress := t == dns.TypeA || (t == dns.TypeAAAA && !onlyA)
+			if isWantedAddress || t == dns.TypeTXT { // Consul adds TXT records
 				m.Extra = append(m.Extra, a)
 			}
 		}
