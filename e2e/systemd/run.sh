@@ -235,7 +235,7 @@ disaster() {
 		install -D -m 0644 "$dir/${machines[0]}/tree/srv/etcd.db" "$dir/$n/tree$file"
 		on "$n" sh -ec "$(block $backup restore | sed "s|$location/|$file|")"
 	done
-	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "the cluster does not come back"; }
+	set_up start $backup >/dev/null
 	healthy "$1"
 	on "${machines[1]}" timeout 10 "${etcdctl[@]}" watch "$1" --rev="$revision" >"$dir/last" 2>&1 || true
 	grep -q 'has been compacted' "$dir/last" || { cat "$dir/last" >&2; fail "a watch of the old cluster goes on"; }
