@@ -215,7 +215,7 @@ func (s *search) firstWithRecords() *candidate {
 			// The server refuses this domain. The name as written may still be in its zone.
 			earlierRefused = true
 		case c.empty(), c.found() && !s.eligible(c):
-		// This domain has no records that count.
+			// This domain has no records that count.
 		case c.found() && (earlierFailed || earlierRefused):
 			// An earlier domain may hide these records, and they rule out the name as written.
 			return nil
