@@ -30,7 +30,8 @@ func TestManualKeepsSecrets(t *testing.T) {
 	const newCA = "openssl req -x509 -newkey ed25519 -noenc -subj /CN=new -keyout new-ca.key -out new-ca.crt"
 	// Each slip begins with the files that the earlier ones have left.
 	slips := []struct{ name, before, block, report string }{
-		{"second CA", "", "cd ..\n" + install.Block("certificates"), "exists"},
+		{"second CA", "", "cd ..\n" + install.Block("certificates"), "FAILED"},
+		{"second CA beside the first", "", install.Block("certificates"), "FAILED"},
 		{"second configuration", "echo other >root-password", install.Block("configure"), "FAILED"},
 		{"second Patroni key", "", clients.Block("patroni-certificate"), "FAILED"},
 		{"second API server key", "", clients.Block("apiserver-certificate"), "FAILED"},

@@ -80,7 +80,9 @@ func TestManualRareTasks(t *testing.T) {
 			{"give up going back", (*admin).giveUpGoingBack},
 			{"authentication", (*admin).turnOnAuthentication},
 			{"restore", (*admin).restoreByHand},
-			{"other disks", (*admin).moveDataAndWAL},
+			{"move the data", (*admin).moveData},
+			{"move the WAL", (*admin).moveWAL},
+			{"go back with a separate WAL", (*admin).goBack},
 		})
 	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
