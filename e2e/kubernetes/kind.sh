@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=etcdinit-$$
 work=$(mktemp -d)
-export KUBECONFIG=$work/kubeconfig
+export KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/cache KUBERC=off
 trap 'kind delete cluster --name "$name" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 fail() { echo "kind: $*" >&2; kubectl -n etcd get pods -o wide >&2 || true; kubectl -n etcd logs -l app.kubernetes.io/name=etcd --all-containers --prefix --tail=20 >&2 || true; exit 1; }
 

@@ -5,7 +5,7 @@
 # stops before the tests and prints how to use the cluster and how to take it down. Our images are
 # built from the Dockerfile by a real Docker engine (e2e/docker/images.sh).
 #
-# Needs root, containerd, runc, the CNI plugins, openssl, jq, age, iproute2, for the image dockerd and busybox,
+# Needs root, containerd, runc, the CNI plugins, openssl, jq, age, zsh, iproute2, for the image dockerd and busybox,
 # and the tools kubernetes, helm, helm-4, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
