@@ -1,0 +1,107 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
+)
+
+// certificateSpec has the fields of cert-manager's Certificate that the tests can issue.
+type certificateSpec struct {
+	SecretName, CommonName        string
+	DNSNames, IPAddresses, Usages []string
+	IssuerRef, PrivateKey         json.RawMessage
+}
+
+// splitCertificate returns the Certificate in these manifests, and all other objects.
+func splitCertificate(t *testing.T, manifests string) (spec certificateSpec, others string) {
+	t.Helper()
+	const separator = "\n---\n"
+	documents := strings.Split(manifests, separator)
+	at := slices.IndexFunc(documents, func(d string) bool { return strings.Contains(d, "\nkind: Certificate\n") })
+	require.NotEqual(t, -1, at, "no Certificate in:\n%s", manifests)
+	var certificate struct{ Spec json.RawMessage }
+	require.NoError(t, yaml.Unmarshal([]byte(documents[at]), &certificate))
+	require.NoError(t, yaml.UnmarshalStrict(certificate.Spec, &spec), "the tests would ignore a field")
+	return spec, strings.Join(slices.Delete(documents, at, at+1), separator)
+}
+
+// issue stands in for cert-manager. The certificate has exactly the requested subject, names and usages.
+func (s certificateSpec) issue(t *testing.T, ca *certtest.CA) (cert, key string) {
+	t.Helper()
+	return ca.Issue(slices.Concat(s.DNSNames, s.IPAddresses), func(c *x509.Certificate) {
+		c.Subject = pkix.Name{CommonName: s.CommonName}
+		c.KeyUsage = 0
+		c.ExtKeyUsage = nil
+		for _, usage := range s.Usages {
+			switch usage {
+			case "digital signature":
+				c.KeyUsage |= x509.KeyUsageDigitalSignature
+			case "key encipherment":
+				c.KeyUsage |= x509.KeyUsageKeyEncipherment
+			case "server auth":
+				c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+			case "client auth":
+				c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+			default:
+				require.FailNow(t, "unknown usage", usage)
+			}
+		}
+	})
+}
+
+// createSecret issues the certificate, and stores it under cert-manager's keys.
+func (s certificateSpec) createSecret(t *testing.T, ns string, ca *certtest.CA) {
+	t.Helper()
+	cert, key := s.issue(t, ca)
+	must(t, "kubectl -n %s create secret generic %s --from-literal={ca.crt='%s',tls.crt='%s',tls.key='%s'}",
+		ns, s.SecretName, ca.PEM(), cert, key)
+}
+
+// TestChartCertificates runs the chart with authentication and its own Certificate, which has no common name.
+// A client with the manual's Certificate writes through a node port, also after a member is replaced.
+func TestChartCertificates(t *testing.T) {
+	t.Parallel()
+	const ns = "chart-certificates"
+	namespace(t, ns)
+	ca := certtest.NewCA(t, "etcd CA")
+	member, _ := splitCertificate(t, helm(t, ns, "template etcd deploy/helm --set tls.enabled=true,tls.issuerRef.name=etcd"))
+	member.IPAddresses = append(member.IPAddresses, nodeAddress) // The manual asks for the outside name.
+	member.createSecret(t, ns, ca)
+	helm(t, ns, "install etcd deploy/helm --set service.type=NodePort,tls.enabled=true,tls.existingSecret="+member.SecretName+
+		" "+healQuickly+" "+withAuth(t, ns))
+	allReady(t, ns, 3, 5*time.Minute)
+
+	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "A client's certificate", 0))
+	const asRoot = "--user=root --password='" + rootPassword + "' "
+	etcdctl(t, ns, "etcd-0", asRoot+"user add --no-password "+app.CommonName)
+	etcdctl(t, ns, "etcd-0", asRoot+"user grant-role "+app.CommonName+" root")
+	cert, key := app.issue(t, ca)
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+	require.NoError(t, err)
+	port := must(t, "kubectl -n %s get service etcd-client -o jsonpath='{..nodePort}'", ns)
+	config := clientConfig([]string{"https://" + net.JoinHostPort(nodeAddress, port)})
+	config.TLS = ca.ClientConfig()
+	config.TLS.Certificates = []tls.Certificate{pair}
+	c := connectWith(t, ns, config)
+	c.fill(t, 10)
+
+	before := c.voters(t, 3, "", memberList{})
+	loseVolume(t, ns, "etcd-1")
+	c.voters(t, 3, "etcd-1", before)
+	c.fill(t, 10)
+	c.verify(t)
+}
