@@ -238,12 +238,13 @@ func TestBase(t *testing.T) {
 		for n := range 2 {
 			readme.elsewhere("Backups", n)                              // TestDrillKustomize
 			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
-			operations.elsewhere(lossSection, n)                        // TestOwnChart
 		}
 		operations.elsewhere("Fewer members", 0) // TestHeal
 		operations.elsewhere("Fewer members", 1) // TestOwnLife
 		operations.elsewhere(backupSection, 0)   // TestOwnChart
-		for title, blocks := range map[string]int{pauseSection: 3, renewSection: 1, jobSection: 1, quotaSection: 1, goBackSection: 4} {
+		operations.elsewhere(lossSection, 0)     // TestRestoreWithoutQuorum
+		tasks := map[string]int{pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, goBackSection: 2, functionSection: 1}
+		for title, blocks := range tasks {
 			for n := range blocks {
 				operations.elsewhere(title, n) // TestProductionTasks
 			}

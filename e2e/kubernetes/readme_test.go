@@ -54,6 +54,7 @@ func (p *page) run(t *testing.T, title string, n int) string {
 	if err != nil {
 		t.Fatalf("%s: the commands of %q failed: %v", p.path, title, err)
 	}
+	require.NotContains(t, out, failureWord)
 	return out
 }
 
@@ -63,7 +64,12 @@ func (p *page) runIn(t *testing.T, ns, title string, n int) {
 	if n >= len(p.blocks[title]) {
 		t.Fatalf("%s: no block %d of commands under %q", p.path, n, title)
 	}
-	must(t, "%s", strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(p.blocks[title][n]))
+	require.NotContains(t, must(t, "%s", inNamespace(ns, p.blocks[title][n])), failureWord)
+}
+
+// inNamespace rewrites a page's commands for another namespace than etcd.
+func inNamespace(ns, commands string) string {
+	return strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(commands)
 }
 
 // snippet returns the n-th YAML block under a heading.

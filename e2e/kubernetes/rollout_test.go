@@ -53,6 +53,7 @@ func TestRolloutWithMemberDown(t *testing.T) {
 	}
 
 	c.during(t, "the safe order", func() {
+		zsh.refuses(t, ns, inNamespace(ns, operations.blocks["A rollout while a member is down"][1]), failureWord)
 		operations.runIn(t, ns, "A rollout while a member is down", 0)
 		applyBase(t, ns, noPausePatch+"components: [../components/heal]\n"+
 			"configMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")

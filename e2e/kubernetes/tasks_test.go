@@ -23,12 +23,13 @@ import (
 
 // These are headings of the operations page.
 const (
-	pauseSection  = "Pause the cluster"
-	renewSection  = "Renew certificates"
-	jobSection    = "Run a Job"
-	quotaSection  = "A full quota"
-	goBackSection = "Go back to a snapshot"
-	lossSection   = "Only snapshots are left"
+	pauseSection    = "Pause the cluster"
+	renewSection    = "Renew certificates"
+	jobSection      = "Run a Job"
+	quotaSection    = "A full quota"
+	goBackSection   = "Go back to a snapshot"
+	functionSection = "The restore function"
+	lossSection     = "Only snapshots are left"
 )
 
 const (
@@ -36,6 +37,8 @@ const (
 	smallQuota = 24 << 20
 	// snapshotPlaceholder stands for the chosen snapshot on the page.
 	snapshotPlaceholder = "LOCATION/NAME"
+	// mistakeKey is written after the snapshot to which a test goes back.
+	mistakeKey = "mistake"
 )
 
 // taskSettings are what a task changes in the values or the manifests for a while.
@@ -44,10 +47,11 @@ type taskSettings struct {
 	snapshot  string // The members restore this file instead of the newest.
 }
 
-// operator follows the tasks of the operations page on a cluster of three.
+// operator follows the tasks of the operations page.
 type operator struct {
 	*client
 	manual *page
+	shell  shell
 	// apply deploys the settings, and waits for the rollout.
 	apply func(taskSettings)
 	// reconnect returns a new client. It is set if the client logs in with a password.
@@ -56,18 +60,21 @@ type operator struct {
 
 func newOperator(t *testing.T, c *client) *operator {
 	t.Helper()
-	return &operator{client: c, manual: read(t, operationsPage)}
+	return &operator{client: c, manual: read(t, operationsPage), shell: bash}
 }
 
-// script returns a block for the cluster's namespace, in a shell that has the page's function.
+// withFunctions returns commands for the cluster's namespace, in a shell that has the page's functions.
+func (o *operator) withFunctions(commands string) string {
+	return inNamespace(o.ns, o.manual.blocks[jobSection][0]+"\n"+o.manual.blocks[functionSection][0]+"\n"+commands)
+}
+
 func (o *operator) script(title string, n int) string {
-	commands := o.manual.blocks[jobSection][0] + "\n" + o.manual.blocks[title][n]
-	return strings.ReplaceAll(commands, "-n etcd ", "-n "+o.ns+" ")
+	return o.withFunctions(o.manual.blocks[title][n])
 }
 
 func (o *operator) run(t *testing.T, title string, n int) string {
 	t.Helper()
-	return must(t, "%s", o.script(title, n))
+	return o.shell.succeeds(t, o.script(title, n))
 }
 
 // renewCertificates renews the production example's certificate. Each member must present it without a restart.
@@ -77,7 +84,9 @@ func (o *operator) renewCertificates(t *testing.T) {
 	before := pods(t, o.ns)
 	old := productionCertificate(t)
 	renew := pagetest.Read(t, filepath.Join(source, "docs/operations.md")).Block("renew")
-	must(t, "cd etcd-secrets\n%s\n%s", renew, o.script(renewSection, 0))
+	o.refusesWrongCertificates(t)
+	must(t, "cd etcd-secrets\n%s", renew)
+	zsh.succeeds(t, "cd etcd-secrets\n"+o.script(renewSection, 0))
 	renewed := productionCertificate(t)
 	require.True(t, renewed.Leaf.NotAfter.After(old.Leaf.NotAfter), "the certificate does not expire later")
 
@@ -100,6 +109,20 @@ func (o *operator) renewCertificates(t *testing.T) {
 	}
 	untouched(t, o.ns, before, "etcd-0", "etcd-1", "etcd-2")
 	o.reconnect().inherit(o.client).verify(t)
+}
+
+// refusesWrongCertificates checks that the renewal installs neither a key that does not match, nor another CA's certificate.
+func (o *operator) refusesWrongCertificates(t *testing.T) {
+	t.Helper()
+	const version = "kubectl -n %s get secret etcd-tls -o jsonpath='{.metadata.resourceVersion}'"
+	before := must(t, version, o.ns)
+	for _, slip := range []string{"cp ca.key tls.key", "openssl req -x509 -key tls.key -subj /CN=other -out tls.crt"} {
+		dir := t.TempDir()
+		must(t, "cp etcd-secrets/* %[1]s\ncd %[1]s\n%s", dir, slip)
+		out, _ := zsh.paste(t, "cd "+dir+"\n"+o.script(renewSection, 0))
+		require.Contains(t, out, failureWord)
+		require.Equal(t, before, must(t, version, o.ns), slip)
+	}
 }
 
 func productionCertificate(t *testing.T) tls.Certificate {
@@ -136,27 +159,15 @@ func (o *operator) clearQuota(t *testing.T) {
 	o.verify(t)
 }
 
-// preparePause takes the first two steps of a pause.
-func (o *operator) preparePause(t *testing.T) {
-	t.Helper()
-	require.Regexp(t, `\n3 +data +Retain$`, o.run(t, pauseSection, 0))
-	o.apply(taskSettings{suspended: true})
-}
-
-func (o *operator) stopPods(t *testing.T) {
-	t.Helper()
-	o.run(t, pauseSection, 1)
-	require.Empty(t, pods(t, o.ns))
-	assert.NotContains(t, must(t, "kubectl -n %s get cronjobs -o jsonpath='{.items[*].spec.suspend}'", o.ns), "false")
-}
-
 // pauseAndResume must bring back the same cluster, and not one that was restored.
 func (o *operator) pauseAndResume(t *testing.T) {
 	t.Helper()
 	before := o.voters(t, 3, "", memberList{})
-	o.preparePause(t)
-	o.stopPods(t)
-	o.run(t, pauseSection, 2)
+	o.apply(taskSettings{suspended: true})
+	o.run(t, pauseSection, 0)
+	require.Empty(t, pods(t, o.ns))
+	assert.NotContains(t, must(t, "kubectl -n %s get cronjobs -o jsonpath='{.items[*].spec.suspend}'", o.ns), "false")
+	o.run(t, pauseSection, 1)
 	o.apply(taskSettings{})
 	assert.Equal(t, before, o.voters(t, 3, "", memberList{}))
 	o.verify(t)
@@ -165,53 +176,81 @@ func (o *operator) pauseAndResume(t *testing.T) {
 // goBack restores a snapshot that is not the newest in its location.
 func (o *operator) goBack(t *testing.T, location string) {
 	t.Helper()
-	const mistake = "mistake"
 	chosen := o.save(t)
-	_, err := o.Put(t.Context(), mistake, "after the snapshot")
-	require.NoError(t, err)
+	o.putMistake(t)
 	o.save(t)
 
-	o.preparePause(t)
+	o.apply(taskSettings{suspended: true})
 	require.Contains(t, o.run(t, goBackSection, 0), chosen)
-	check := strings.NewReplacer("LOCATION", location, "NAME", chosen).Replace(o.script(goBackSection, 1))
-	aside := snapshotName(t, must(t, "%s", check))
 	snapshot := location + "/" + chosen
-	deleteClaims := "SNAPSHOT=" + snapshot + "\n" + o.script(goBackSection, 2)
-	_, err = sh(t, deleteClaims)
-	require.Error(t, err)
-	require.NotContains(t, must(t, "kubectl -n %s get pvc", o.ns), "Terminating", "the claims go before the snapshot is named")
+	o.refusesRestore(t, goBackSection, snapshot, "check_members_name_file")
 	o.apply(taskSettings{suspended: true, snapshot: snapshot})
-	o.stopPods(t)
-	must(t, "%s", deleteClaims)
-	o.run(t, pauseSection, 2)
-	o.apply(taskSettings{snapshot: snapshot})
+	o.restore(t, goBackSection, snapshot)
 	if o.reconnect != nil {
 		_ = o.Close()
 		o.Client = o.reconnect().Client
 	}
-	saved := o.save(t)
 	o.apply(taskSettings{})
+	o.wantNoMistake(t)
+}
 
-	listing := o.run(t, goBackSection, 0)
-	assert.Contains(t, listing, saved)
-	assert.NotContains(t, listing, aside)
+func (o *operator) putMistake(t *testing.T) {
+	t.Helper()
+	_, err := o.Put(t.Context(), mistakeKey, "after the snapshot")
+	require.NoError(t, err)
+}
+
+// wantNoMistake checks that the cluster has all keys but that of putMistake.
+func (o *operator) wantNoMistake(t *testing.T) {
+	t.Helper()
 	o.verify(t)
-	got, err := o.Get(t.Context(), mistake)
+	got, err := o.Get(t.Context(), mistakeKey)
 	require.NoError(t, err)
 	assert.Empty(t, got.Kvs)
 }
 
-// restoreNewest checks the newest snapshot, and destroys all data volumes.
-func (o *operator) restoreNewest(t *testing.T) {
+// restoreScript returns a task's last block, which restores the snapshot.
+func (o *operator) restoreScript(title, snapshot string) string {
+	last := len(o.manual.blocks[title]) - 1
+	return strings.ReplaceAll(o.script(title, last), snapshotPlaceholder, snapshot)
+}
+
+// restore pastes that block, and returns its output.
+func (o *operator) restore(t *testing.T, title, snapshot string) string {
 	t.Helper()
-	o.run(t, lossSection, 0)
-	o.run(t, lossSection, 1)
+	out := o.shell.succeeds(t, o.restoreScript(title, snapshot))
+	o.wantNoTerminatingClaim(t)
+	return out
+}
+
+// refusesRestore pastes that block, which must stop at the step and change nothing.
+func (o *operator) refusesRestore(t *testing.T, title, snapshot, step string) {
+	t.Helper()
+	o.shell.refuses(t, o.ns, o.restoreScript(title, snapshot), "FAILED at "+step)
+}
+
+func (o *operator) wantNoTerminatingClaim(t *testing.T) {
+	t.Helper()
+	require.NotContains(t, must(t, "kubectl -n %s get pvc", o.ns), "Terminating")
+}
+
+// chartValues returns the page's values for the step that leads to these settings.
+func (o *operator) chartValues(t *testing.T, s taskSettings) string {
+	t.Helper()
+	switch {
+	case s.snapshot != "":
+		return edit(t, o.manual.value(t, goBackSection, "backup.restore"), snapshotPlaceholder, s.snapshot)
+	case s.suspended:
+		return o.manual.code(t, goBackSection, "backup.suspend=true")
+	default:
+		return o.manual.code(t, goBackSection, "backup.suspend=false")
+	}
 }
 
 // save runs the backup's CronJob, and returns the new snapshot's name.
 func (o *operator) save(t *testing.T) string {
 	t.Helper()
-	return snapshotName(t, o.run(t, goBackSection, 3))
+	return snapshotName(t, o.shell.succeeds(t, o.withFunctions("run_job etcd-backup")))
 }
 
 // snapshotName returns the first snapshot that a log names.
