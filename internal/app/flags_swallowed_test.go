@@ -2,6 +2,7 @@ package app
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,16 +33,22 @@ func parseOnly(t *testing.T, line string) (ran bool, err error) {
 // TestNoFlagSwallowsAnother leaves out the value of each flag of each command.
 func TestNoFlagSwallowsAnother(t *testing.T) {
 	lengthy.Skip(t)
+	var lines []string
 	for name, cmd := range everyCommand(new(app).commands()) {
 		for _, f := range cmd.flags {
 			word := "--" + f.Names()[0]
 			if flagWords(cmd.flags, word) == 1 {
 				continue
 			}
-			line := name + " " + word + " --log-format=console"
-			if ran, err := parseOnly(t, line); ran || exit.Of(err) != exit.Config {
-				t.Errorf("%s: ran %t, error %v", line, ran, err)
-			}
+			lines = append(lines, name+" "+word+" --log-format=console")
+		}
+	}
+	slices.Sort(lines)
+	cases := lengthy.Cases(t, len(lines)/10, len(lines))
+	for i := range cases {
+		line := lines[i*len(lines)/cases]
+		if ran, err := parseOnly(t, line); ran || exit.Of(err) != exit.Config {
+			t.Errorf("%s: ran %t, error %v", line, ran, err)
 		}
 	}
 }

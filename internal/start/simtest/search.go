@@ -176,7 +176,7 @@ func Efforts(t *testing.T) Effort {
 	t.Helper()
 	switch how := os.Getenv(Variable); how {
 	case "":
-		return Effort{1_000, 500, 10_000, 64}
+		return Effort{300, 150, 4_000, 64}
 	case "ci":
 		return Effort{600_000, 40_000, 1_000_000, 64}
 	case "full":
