@@ -82,16 +82,18 @@ playbook_refusals() {
 	cp "$dir"/etcd-server*.deb "$dir/83/tree/srv/"
 	quietly 83 'dpkg -i /srv/etcd-server*.deb; systemctl is-active etcd'
 	play_refuses "Another etcd.*/lib/systemd/system/etcd.service"
-	quietly 83 'dpkg --purge etcd-server'
+	quietly 83 'systemctl disable --now etcd; dpkg --remove etcd-server; mv /var/lib/etcd/default /var/lib/etcd/debian'
 
 	quietly 82 "mkdir /etc/etcd; printf 'ETCDINIT_SIZE=3\n ETCDINIT_SIZE=\"5\"' >$settings"
 	play_refuses 'has ETCDINIT_SIZE=..5.., not 3'
+	quietly 82 "rm $settings; echo 'data-dir: /srv/moved' >/etc/etcd/etcd.yaml"
+	play_refuses '< data-dir: /srv/moved'
 	every test ! -e /usr/bin/etcdinit || fail "a refused run has installed the package"
-	on 82 rm "$settings"
+	on 82 rm /etc/etcd/etcd.yaml
 
 	play_refuses wrong.$provisioned_domain -e domain=wrong.$provisioned_domain
 	every test ! -e /etc/etcd/etcd.yaml || fail "the playbook has written a wrong domain"
-	step "Ansible: Debian's etcd, a conflicting size and a wrong domain each fail the run"
+	step "Ansible: Debian's etcd, a conflicting size or data-dir, and a wrong domain each fail the run"
 }
 
 playbook_bootstrap() {
@@ -110,9 +112,10 @@ playbook_bootstrap() {
 	[ "$(on 82 stat -c %a "$settings")" = 600 ] || fail "the playbook has changed the mode of $settings"
 	step "Ansible: the corrected run boots the cluster with one fork, and keeps the hosts' settings"
 
+	play_refuses 'discover.*--size' -e size=2 --limit 192.0.2.83
 	play_is_idle
 	play_is_idle --check
-	step "Ansible: a second run and --check change nothing"
+	step "Ansible: a wrong size, a second run and --check change nothing"
 }
 
 playbook_rolling_change() {
