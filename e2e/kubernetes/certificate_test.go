@@ -78,7 +78,8 @@ func TestChartCertificates(t *testing.T) {
 	const ns = "chart-certificates"
 	namespace(t, ns)
 	ca := certtest.NewCA(t, "etcd CA")
-	member, _ := splitCertificate(t, helm(t, ns, "template etcd deploy/helm --set tls.enabled=true,tls.issuerRef.name=etcd"))
+	rendered := helm(t, ns, "template etcd deploy/helm --kube-version 1.34.0 --set tls.enabled=true,tls.issuerRef.name=etcd")
+	member, _ := splitCertificate(t, rendered)
 	member.IPAddresses = append(member.IPAddresses, nodeAddress) // The manual asks for the outside name.
 	member.createSecret(t, ns, ca)
 	helm(t, ns, "install etcd deploy/helm --set service.type=NodePort,tls.enabled=true,tls.existingSecret="+member.SecretName+
