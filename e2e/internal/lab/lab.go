@@ -193,6 +193,9 @@ func (l *Lab) Each(hosts []*Host, f func(h *Host)) {
 	if l.t.Failed() {
 		l.t.FailNow()
 	}
+	if l.t.Skipped() { // A missing tool has ended only its own goroutine.
+		l.t.SkipNow()
+	}
 }
 
 // Eventually calls f until it returns nil. After limit, the test fails with f's last error.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/testkit/testenv"
+	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 // Newest is the minor of etcd for tests that need only one. A test of one minor's behaviour, or of an
@@ -25,8 +26,19 @@ const Newest = "3.7"
 // NewestEtcd is the name of its tool.
 const NewestEtcd = "etcd-" + Newest
 
-// Versions are the minors of etcd that a seed must work for, oldest first.
-func Versions() []string { return Since(etcdversion.OfMinor(etcdversion.OldestMinor).String()) }
+// Versions are the minors of etcd that a seed must work for, oldest first. The oldest comes from apt,
+// which may not have it. It is then left out, unless every tool is required.
+func Versions() []string {
+	all := Since(etcdversion.OfMinor(etcdversion.OldestMinor).String())
+	found, err := findTools()
+	if err != nil || tooltest.Required() {
+		return all
+	}
+	if _, err := found.path("etcd-" + all[0]); err != nil {
+		return all[1:]
+	}
+	return all
+}
 
 // Since returns the minors from first to Newest.
 func Since(first string) (versions []string) {

@@ -12,10 +12,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
+// Required reports whether a missing tool fails a test.
+func Required() bool { return os.Getenv("ETCDINIT_E2E") == "required" }
+
 // Missing ends a test that this machine cannot run. It ignores CI=true, which hosted runners set for everyone.
 func Missing(tb testing.TB, format string, args ...any) {
 	tb.Helper()
-	if os.Getenv("ETCDINIT_E2E") == "required" {
+	if Required() {
 		tb.Fatalf("no test may be skipped here, but "+format, args...)
 	}
 	tb.Skipf("skipped: "+format, args...)
