@@ -161,7 +161,7 @@ func (c *cluster) save(ctx context.Context, location string) (*backup.Result, er
 		},
 	}
 	return backup.Save(ctx, backup.Options{
-		Store: snapstore.NewStore(snapstore.Location{Dir: location}, snapstore.S3Options{}), Compression: snapstore.Uncompressed,
+		Store: snapstore.NewStore(snapstore.Location{Dir: location}, snapstore.Options{}), Compression: snapstore.Uncompressed,
 		Locate:  func(context.Context) (backup.Cluster, error) { return at, nil },
 		Timeout: patience, Log: zap.NewNop(), OnWait: func(progress.Wait) {},
 	})

@@ -55,7 +55,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if o.ifNeeded {
 		run = recovery.RunIfNeeded
 	}
-	etcdPath, noEtcd := findEtcd(o.etcd)
+	etcdPath, findErr := findEtcd(o.etcd)
 	dryRun := o.dryRun || (o.ifNeeded && o.oldCluster == "")
 	if !dryRun {
 		r.Of, err = types.IDFromString(o.oldCluster)
@@ -67,12 +67,12 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 		if err != nil {
 			return exit.Usage(err)
 		}
-		if noEtcd != nil {
-			return noEtcd
+		if findErr != nil {
+			return findErr
 		}
 	}
-	if noEtcd != nil {
-		exit.Describe(noEtcd).Warn(a.log)
+	if findErr != nil {
+		exit.Describe(findErr).Warn(a.log)
 	} else { // The version also decides which damage a start refuses.
 		r.EtcdPath = etcdPath
 		r.EtcdVersion = launch.Program{Path: etcdPath, Environ: a.Environ, Log: a.log}.Version(c.Context)
@@ -93,7 +93,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if err != nil {
 		return err
 	}
-	return a.printRecovery(node, survey, result, noEtcd == nil)
+	return a.printRecovery(node, survey, result, findErr == nil)
 }
 
 // findEtcd returns the absolute path of the temporary etcd, which runs in another directory.

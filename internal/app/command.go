@@ -37,8 +37,8 @@ type command struct {
 	// takesEtcdArguments means that the command accepts a copy of etcd's whole command line. The help
 	// lists only the flags that the command reads.
 	takesEtcdArguments bool
-	// runsAtEveryStart means that one flag of etcd may take another as its value, as it does in etcd.
-	runsAtEveryStart bool
+	// parsesLikeEtcd means that one flag of etcd may take another as its value, as it does in etcd.
+	parsesLikeEtcd bool
 
 	// hostFiles decides when the command reads etcd's configuration and the variables of this host.
 	hostFiles settings.HostFiles

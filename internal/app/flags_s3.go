@@ -25,8 +25,8 @@ func (o *locationOptions) instanceRoleFlag(category string) cli.Flag {
 }
 
 // s3Options returns the settings for a location in S3.
-func (a *app) s3Options(o locationOptions, timeout time.Duration) snapstore.S3Options {
-	return snapstore.S3Options{Getenv: a.lookupEnv, InstanceRole: o.instanceRole, Timeout: timeout, Log: a.log}
+func (a *app) s3Options(o locationOptions, timeout time.Duration) snapstore.Options {
+	return snapstore.Options{Getenv: a.lookupEnv, InstanceRole: o.instanceRole, Timeout: timeout, Log: a.log}
 }
 
 // locationTimeoutFlag is the --timeout of the commands that only read a location.

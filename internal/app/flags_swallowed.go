@@ -34,7 +34,7 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 			continue
 		}
 		// Stock etcd starts with such a command line, so its copy must not stop the member.
-		if cmd.runsAtEveryStart && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
+		if cmd.parsesLikeEtcd && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
 		return exit.UsageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),

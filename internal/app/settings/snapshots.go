@@ -195,7 +195,7 @@ func (r *resolver) linksToAny(ctx context.Context, at snapstore.Location, texts 
 // because the directory is missing or access is denied.
 func (r *resolver) statLocation(ctx context.Context, dir string) (fs.FileInfo, error) {
 	timeout, _ := time.ParseDuration(r.value("timeout")) // the parser reports a wrong value
-	limits := snapstore.S3Options{Timeout: timeout, Log: r.in.Log}
+	limits := snapstore.Options{Timeout: timeout, Log: r.in.Log}
 	return snapstore.Guard(ctx, limits, "examine", dir, func(context.Context, *stall.Detector) (fs.FileInfo, error) {
 		info, err := r.files.stat(dir)
 		switch {

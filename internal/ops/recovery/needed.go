@@ -126,7 +126,7 @@ func askRunning(ctx context.Context, node agent.Node, state *seed.State, lost ty
 	if len(plan.Members) == 0 {
 		return "", nil
 	}
-	view, err := node.ProbeOnce(ctx, plan)
+	view, err := node.ProbePlan(ctx, plan)
 	if err != nil {
 		return "", err
 	}

@@ -26,11 +26,11 @@ func Withdraw(ctx context.Context, node Node) ([]string, error) {
 		return nil, err
 	}
 	if a.disk == decision.DiskRecovering { // the pending seed is next to the data
-		beside, err := a.forRecoverySeed()
+		recoveryRun, err := a.forRecoverySeed()
 		if err != nil {
 			return nil, err
 		}
-		a = beside
+		a = recoveryRun
 	}
 	if a.disk != decision.DiskPending {
 		return nil, &exit.Error{
@@ -82,12 +82,12 @@ func (a *agent) forRecoverySeed() (*agent, error) {
 	etcd.WALDir = walDir
 	cfg := a.Config
 	cfg.Etcd = &etcd
-	beside := agentWith(cfg, a.waits.reported)
-	beside.listens = a.listens
-	if err := beside.inspectAfterWrite(); err != nil {
+	recoveryRun := agentWith(cfg, a.waits.reported)
+	recoveryRun.listens = a.listens
+	if err := recoveryRun.inspectAfterWrite(); err != nil {
 		return nil, err
 	}
-	return beside, nil
+	return recoveryRun, nil
 }
 
 // withdrawalRefusal is the refusal of a withdrawal.

@@ -48,8 +48,8 @@ func explainDiscovery(err error, finder *peerset.Finder, facts *diagnosis.Facts)
 	return facts.DiscoveryFailed(err, node)
 }
 
-// Probe is Discover, plus what each peer reports about itself now.
-func Probe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
+// DiscoverAndProbe is Discover, plus what each peer reports about itself now.
+func DiscoverAndProbe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
 	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	found, err := Discover(ctx, n, false)
@@ -94,8 +94,8 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 	}
 }
 
-// ProbeOnce probes the members of a plan once, and answers none.
-func (n *Node) ProbeOnce(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
+// ProbePlan probes the members of a plan once, and answers none.
+func (n *Node) ProbePlan(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
 	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
 }
 

@@ -81,7 +81,7 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 		return hinted("the cluster does not list this node's learner " + f.State.MemberID.String())
 	case join.LearnerConnected:
 		return hinted("learner "+mine+" runs on another machine, and "+member+" is connected to it", stopOther)
-	case join.LearnerNotCalled:
+	case join.LearnerNotDialed:
 		return hinted("no member has connected to this node for learner " + mine + " yet")
 	case join.HasLearner:
 		return f.blockingLearners()
@@ -104,7 +104,7 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 			Msg: me + " still runs on another host", Hints: []string{stopOther},
 			Details: []string{exit.Detail("answers at", strings.Join(f.Join.Mine.ClientURLs, ", "))},
 		}
-	case join.NotCalling:
+	case join.VoterNotDialing:
 		return hinted(member+" has not connected to this node",
 			member+" may still resolve "+me+" to the old host",
 			"after a power loss, its connection to the old host takes minutes to time out")

@@ -34,7 +34,7 @@ const (
 	NotListed // the list lacks this disk's learner, but may be old
 
 	LearnerConnected // the voter Member is connected to the learner with this node's URLs
-	LearnerNotCalled // no member has connected to this node for that learner
+	LearnerNotDialed // no member has connected to this node for that learner
 
 	HasLearner       // Member is a learner
 	VoterUnreachable // the request for the status of Member failed with Err
@@ -43,7 +43,7 @@ const (
 	NotFollowing     // Status has another leader or term than Leader
 	VoterStuck       // Member names a leader, but answers no read
 	StillAnswers     // the member whose disk is lost here answers at its client URLs
-	NotCalling       // the voter Member has not connected to this node for the lost member
+	VoterNotDialing  // the voter Member has not connected to this node for the lost member
 	NoMetrics        // the voter Member does not report its peer traffic
 	StillSends       // the voter Member still receives data from the lost member Sender
 	GracePeriod      // the replacement has been safe only since Since

@@ -143,7 +143,7 @@ func (t *Tracker) mayStillRun(ctx context.Context) Cause {
 	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
 	for _, v := range t.remaining() {
 		if !calledBy(callers, v.ID.String(), t.node.Clock()) {
-			return Cause{Kind: NotCalling, Member: v}
+			return Cause{Kind: VoterNotDialing, Member: v}
 		}
 	}
 	return Cause{}

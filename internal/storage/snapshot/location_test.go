@@ -227,7 +227,7 @@ func inBucket(t *testing.T, server *s3test.Server, key string) *Source {
 	t.Helper()
 	s, err := Parse("s3://" + s3test.Bucket + "/" + key)
 	require.NoError(t, err)
-	s.S3 = snapstore.S3Options{Getenv: server.Getenv, Attempts: 1}
+	s.S3 = snapstore.Options{Getenv: server.Getenv, Attempts: 1}
 	return s
 }
 

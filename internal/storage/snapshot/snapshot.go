@@ -44,7 +44,7 @@ type Source struct {
 	// returns an error, the read ends.
 	OnRetry func(error) error
 	// S3 has the settings for an s3:// URL, and the time limits for every kind of source.
-	S3 snapstore.S3Options
+	S3 snapstore.Options
 	// Identity decrypts a snapshot. It may be nil.
 	Identity *encryption.Identity
 	// Command, if not nil, returns the command that restores the given file instead.

@@ -26,7 +26,7 @@ const (
 // is down never returns, and cannot be interrupted. So Guard abandons call when ctx ends, or when it
 // reports no progress for o.Timeout. action is a verb for the error, such as "list".
 func Guard[T any](
-	ctx context.Context, o S3Options, action, path string, call func(context.Context, *stall.Detector) (T, error),
+	ctx context.Context, o Options, action, path string, call func(context.Context, *stall.Detector) (T, error),
 ) (result T, err error) {
 	callCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,14 +71,14 @@ func Guard[T any](
 }
 
 // guard is Guard for a call that reports no progress.
-func guard[T any](ctx context.Context, o S3Options, action, path string, call func() (T, error)) (T, error) {
+func guard[T any](ctx context.Context, o Options, action, path string, call func() (T, error)) (T, error) {
 	return Guard(ctx, o, action, path, func(context.Context, *stall.Detector) (T, error) { return call() })
 }
 
 // guardedDirectory is a directory whose calls go through Guard.
 type guardedDirectory struct {
 	dir     directory
-	options S3Options
+	options Options
 }
 
 func (g guardedDirectory) Location() Location { return g.dir.at }
@@ -154,13 +154,13 @@ func (w watchedWriter) ReadAt(p []byte, offset int64) (int, error) {
 // the caller must not use the buffer after an error.
 type File struct {
 	ctx     context.Context // of one stream; io.Reader has no other way to pass it
-	options S3Options
+	options Options
 	file    *os.File
 	hung    error // of the first call that was abandoned
 }
 
 // GuardFile takes over f.
-func GuardFile(ctx context.Context, o S3Options, f *os.File) *File {
+func GuardFile(ctx context.Context, o Options, f *os.File) *File {
 	return &File{ctx: ctx, options: o, file: f}
 }
 

@@ -13,7 +13,7 @@ import (
 
 func TestHintsForAMissingDirectory(t *testing.T) {
 	hintsFor := func(dir string) string {
-		_, err := NewStore(Location{Dir: dir}, S3Options{}).List(t.Context())
+		_, err := NewStore(Location{Dir: dir}, Options{}).List(t.Context())
 		if exit.ReasonOf(err) != exit.ReasonBackupMissing {
 			t.Fatalf("%s: got %v, want the reason backup-missing", dir, err)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/stall"
 )
 
-// S3Options say how to reach a location. All other settings for S3 are AWS's variables and files.
-type S3Options struct {
+// Options say how to reach a location. All other settings for S3 are AWS's variables and files.
+type Options struct {
 	// Getenv reads the environment of this process. nil is an empty environment.
 	Getenv func(name string) string
 	// InstanceRole allows asking the instance metadata service if there are no other credentials.
@@ -29,15 +29,15 @@ type S3Options struct {
 
 // StallLimit is how long one request may transfer nothing. It grows with Timeout, because a proxy that
 // buffers a whole upload shows no progress while it passes the upload on.
-func (o S3Options) StallLimit() time.Duration {
+func (o Options) StallLimit() time.Duration {
 	return cmp.Or(o.Stall, max(min(o.Timeout, stall.Limit), o.Timeout/2), stall.Limit)
 }
 
-func (o S3Options) log() *zap.Logger { return cmp.Or(o.Log, zap.NewNop()) }
+func (o Options) log() *zap.Logger { return cmp.Or(o.Log, zap.NewNop()) }
 
 // env returns the first of the variables that is set. The value of a Kubernetes Secret often ends
 // in a newline.
-func (o S3Options) env(names ...string) setting {
+func (o Options) env(names ...string) setting {
 	if o.Getenv == nil {
 		return setting{}
 	}

@@ -28,10 +28,10 @@ type s3Client struct {
 }
 
 // connect makes a client. It sends no request.
-func (o S3Options) connect() (*s3Client, error) { return o.connectThrough(newTransport) }
+func (o Options) connect() (*s3Client, error) { return o.connectThrough(newTransport) }
 
 // connectThrough makes a client whose requests all go through the results of transport.
-func (o S3Options) connectThrough(transport func(roots *x509.CertPool, proxy bool) http.RoundTripper) (*s3Client, error) {
+func (o Options) connectThrough(transport func(roots *x509.CertPool, proxy bool) http.RoundTripper) (*s3Client, error) {
 	p, err := o.readProfile()
 	if err != nil {
 		return nil, err
@@ -75,12 +75,12 @@ func (o S3Options) connectThrough(transport func(roots *x509.CertPool, proxy boo
 	return c, nil
 }
 
-func (o S3Options) dualStack(p profile) bool {
+func (o Options) dualStack(p profile) bool {
 	return cmp.Or(o.env("AWS_USE_DUALSTACK_ENDPOINT"), p["s3.use_dualstack_endpoint"], p["use_dualstack_endpoint"]).isTrue()
 }
 
 // chooseEndpoint returns the configured server, or else Amazon's.
-func (o S3Options) chooseEndpoint(p profile, configured setting, region string) (*url.URL, error) {
+func (o Options) chooseEndpoint(p profile, configured setting, region string) (*url.URL, error) {
 	ignore := cmp.Or(o.env("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), p["ignore_configured_endpoint_urls"])
 	fips := cmp.Or(o.env("AWS_USE_FIPS_ENDPOINT"), p["use_fips_endpoint"])
 	stack := "."

@@ -49,7 +49,7 @@ type Store interface {
 
 // NewStore returns the store of a location. It reads no settings and sends no request before the
 // first call of a method, so a location that is never needed cannot fail.
-func NewStore(at Location, s3 S3Options) Store {
+func NewStore(at Location, s3 Options) Store {
 	if at.IsS3() {
 		return newBucket(at, s3)
 	}
