@@ -1,7 +1,6 @@
 package locate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,15 +23,16 @@ type answer struct {
 	err error
 }
 
-// answers are sorted by endpoint.
+// answers are sorted by endpoint, those over TLS first.
 type answers []answer
 
 // identify asks all endpoints at once. It waits for each, unless enough is set and accepts the answers
-// so far. The endpoints that have not answered by then count as unreachable.
+// so far. The endpoints that have not answered by then count as unreachable. A plain port answers sooner than
+// one with TLS, so its answer does not end the wait for those.
 func identify(ctx context.Context, access etcdclient.Access, endpoints []string, enough func(answers) bool) answers {
 	ctx, cancel := halfOfTimeLeft(ctx)
 	defer cancel()
-	endpoints = union(endpoints)
+	endpoints = etcdclient.TLSFirst(union(endpoints))
 	results := make(chan answer, len(endpoints))
 	for _, endpoint := range endpoints {
 		go func() {
@@ -40,10 +40,15 @@ func identify(ctx context.Context, access etcdclient.Access, endpoints []string,
 			results <- answer{endpoint, identity, err}
 		}()
 	}
+	secure := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return !etcdclient.OverTLS(e) })
 	var got answers
 	var late <-chan time.Time // stays nil, which blocks, until the answers are enough
 	for len(got) < len(endpoints) {
-		if late == nil && enough != nil && enough(got) {
+		counted := got
+		if access.UsesTLS() && len(got.at(secure)) < len(secure) {
+			counted = got.at(secure)
+		}
+		if late == nil && enough != nil && enough(counted) {
 			late = time.After(stragglerTime)
 		}
 		select {
@@ -57,7 +62,7 @@ func identify(ctx context.Context, access etcdclient.Access, endpoints []string,
 			}
 		}
 	}
-	slices.SortFunc(got, func(x, y answer) int { return cmp.Compare(x.endpoint, y.endpoint) })
+	slices.SortFunc(got, func(x, y answer) int { return slices.Index(endpoints, x.endpoint) - slices.Index(endpoints, y.endpoint) })
 	return got
 }
 

@@ -414,7 +414,7 @@ func healthError(h etcdclient.Health) error {
 // ownStatus asks the etcd of this directory, at its published client URLs and at those that it
 // listens on.
 func (p *Promotion) ownStatus(ctx context.Context) (s etcdclient.Status, err error) {
-	urls := append(slices.Clone(p.mine.ClientURLs), etcdconf.LocalURLs(p.opts.Etcd.ClientListeners())...)
+	urls := append(etcdclient.TLSFirst(p.mine.ClientURLs), etcdconf.LocalURLs(p.opts.Etcd.ClientListeners())...)
 	err = errors.New("it has no client URL")
 	for _, u := range urls {
 		if s, err = p.conn.Cluster.Status(ctx, u); err == nil && s.MemberID == p.id.MemberID {

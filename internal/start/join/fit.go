@@ -127,7 +127,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 // It finds such keys only on members that serve the v2 API.
 func (t *Tracker) v2Keys(ctx context.Context) Cause {
 	for m := range t.answering(ctx) {
-		for _, endpoint := range etcdclient.EndpointsOf(m) {
+		for _, endpoint := range etcdclient.TLSFirst(etcdclient.EndpointsOf(m)) {
 			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
 				return Cause{Kind: V2Keys, Member: m}
 			}

@@ -43,7 +43,7 @@ func (t *Tracker) checkRevision(ctx context.Context) bool {
 // one proxy, no request may reach the member that it is meant for.
 func (t *Tracker) askAnyStatus(ctx context.Context) (etcdclient.Status, error) {
 	var failure error = &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask the cluster for its revision", Err: errNoStatus}
-	for _, endpoint := range t.Endpoints {
+	for _, endpoint := range etcdclient.TLSFirst(t.Endpoints) {
 		began := t.node.Clock()
 		s, err := t.conn.Cluster.Status(ctx, endpoint)
 		switch {

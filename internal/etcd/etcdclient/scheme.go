@@ -1,0 +1,57 @@
+package etcdclient
+
+import (
+	"slices"
+	"strings"
+)
+
+// OverTLS reports whether a connection to this endpoint is encrypted.
+func OverTLS(endpoint string) bool {
+	return strings.HasPrefix(endpoint, "https:") || strings.HasPrefix(endpoint, "unixs:")
+}
+
+// TLSFirst moves the plain endpoints to the end. etcd sorts a member's URLs (types.NewURLs), which puts
+// http before https.
+func TLSFirst(endpoints []string) []string {
+	var secure, plain []string
+	for _, endpoint := range endpoints {
+		if OverTLS(endpoint) {
+			secure = append(secure, endpoint)
+		} else {
+			plain = append(plain, endpoint)
+		}
+	}
+	return append(secure, plain...)
+}
+
+// UsesTLS reports whether the access has a TLS setting, or has reached a member over TLS without one.
+func (a Access) UsesTLS() bool {
+	for endpoint, member := range a.Scope.Endpoints {
+		if member != 0 && OverTLS(endpoint) {
+			return true
+		}
+	}
+	return a.CAFile != "" || a.CertFile != "" || a.Insecure
+}
+
+// OneScheme drops the URLs of the other scheme if there are both, because a client uses TLS with
+// all members or with none. The others may be old, or come from a variable for another cluster.
+func (a Access) OneScheme(endpoints []string) []string {
+	secure := a.UsesTLS()
+	same := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return strings.Contains(e, "://") && OverTLS(e) != secure })
+	if len(same) == 0 {
+		return endpoints
+	}
+	return same
+}
+
+// Connected reports whether a request failed although its connection works, because etcd refused it or was
+// too slow. The same request at a plain URL would fail too, and would expose the credentials.
+func Connected(err error) bool {
+	return has[*connectedError](err) || NeedsUser(err) || ReasonOf(err) == NoQuorum
+}
+
+// connectedError marks the failure of a request to a server that accepts connections.
+type connectedError struct{ error }
+
+func (e *connectedError) Unwrap() error { return e.error }
