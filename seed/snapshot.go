@@ -53,8 +53,8 @@ type Content struct {
 	Version string   `json:"version,omitempty"` // storage or cluster version: 3.6.0
 	Members []Member `json:"members,omitempty"` // the cluster that it comes from
 	Keys    int64    `json:"keys,omitempty"`    // entries, including old revisions; only from ReadSnapshot
-	// Rebirth describes the logs from which a recovery made the snapshot. It is nil for a snapshot
-	// file.
+	// Rebirth describes the logs from which a recovery made the snapshot. After a restore in place,
+	// its Of has only the old cluster's ID. It is nil for a restore on empty disks.
 	Rebirth *Rebirth `json:"rebirth,omitempty"`
 	// Alarms are the active alarms in the database (CORRUPT, NOSPACE), sorted. A restored cluster
 	// inherits them and rejects writes until they are disarmed.

@@ -88,6 +88,12 @@ func (a *app) execUnchecked(c *cli.Context, o *startOptions, etcd *etcdconf.Conf
 		EmptyDiskSetting: o.emptyDiskSetting(missedRestore != nil), WrongValue: errors.Join(o.wrong.err(), volumeErr),
 		Marker: o.volume.marker, Timeout: o.discovery.timeout, OnWait: a.progress.Show,
 	}
+	start.WithoutSetting = "with --restore-snapshot= and without --enable-auth"
+	if a.namesInPlaceSnapshot(o.inPlace) {
+		a.log.Warn(requestIgnored + "etcdinit cannot manage a member with " + obstacle)
+		start.EmptyDiskSetting = "--restore-in-place-snapshot"
+		start.WithoutSetting = "without the request to restore in place"
+	}
 	err := checkListenSelf(o, etcd, obstacle)
 	if err == nil {
 		err = start.CheckEmptyDisk(c.Context)

@@ -58,8 +58,8 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	etcdPath, findErr := findEtcd(o.etcd)
 	dryRun := o.dryRun || (o.ifNeeded && o.oldCluster == "")
 	if !dryRun {
-		r.Of, err = types.IDFromString(o.oldCluster)
-		if err != nil || r.Of == 0 {
+		r.OldCluster, err = types.IDFromString(o.oldCluster)
+		if err != nil || r.OldCluster == 0 {
 			return exit.UsageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}

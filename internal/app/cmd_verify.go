@@ -34,7 +34,7 @@ would do if its disk, or all disks, were lost.
 
    etcdinit verify --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit verify --data-dir /var/lib/etcd --deep`,
-		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.forecastFlags(), []cli.Flag{
+		flags: slices.Concat(etcdFlags(), o.discovery.flags(defaultTimeout), o.forecastFlags(), o.inPlace.flags(), []cli.Flag{
 			&cli.BoolFlag{
 				Name: "deep", Destination: &o.deep,
 				Usage: "read every WAL record and every database page",
@@ -52,6 +52,7 @@ would do if its disk, or all disks, were lost.
 		inherits: slices.Concat(discoverySettings(), tlsSettings(), settings.Login(), []string{
 			"bootstrap-quorum", "if-running", "replace-after", "timeout", "feed", "require-mark", "enable-auth", "etcd-version",
 			"restore-snapshot", "restore-allow-empty", "restore-bump-revision", "restore-sha256", "restore-skip-hash-check",
+			"restore-in-place-snapshot", "restore-in-place-cluster", "restore-in-place-requested-at",
 		}),
 
 		takesEtcdArguments: true,
@@ -64,6 +65,7 @@ func (a *app) runVerify(c *cli.Context, o *verifyOptions) error {
 		return err
 	}
 	a.readEtcdVersion(c, &o.startOptions)
+	a.warnOfRequest(&o.startOptions, etcd)
 	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
 	if err == nil {
 		state, err = seed.Check(state, seed.CheckOptions{EtcdVersion: o.etcdVersion, Deep: o.deep})

@@ -30,12 +30,13 @@ func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
 // configuration or the snapshot.
 func (o *startOptions) outputsApart(configFile string) error {
 	type place struct{ flag, path string }
-	places := []place{{"--config-file", configFile}, {"--restore-snapshot", o.restore.snapshot}}
+	snapshots := []place{{"--restore-snapshot", o.restore.snapshot}, {"--restore-in-place-snapshot", o.inPlace.snapshot}}
+	places := append([]place{{"--config-file", configFile}}, snapshots...)
 	written := []place{{"--config-out", o.configOut}, {"--env-file", o.envFile}, {"--report", o.report}, {"--metrics-file", o.metricsFile}}
 	for _, here := range written {
 		for _, p := range places {
 			same := setup.SameFile
-			if p.flag == "--restore-snapshot" {
+			if slices.Contains(snapshots, p) {
 				same = isSnapshot
 			}
 			if same(here.path, p.path) {
@@ -52,7 +53,10 @@ func (o *startOptions) outputsApart(configFile string) error {
 func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path string) bool {
 	configFile, _, _ := etcdSettings(c, nil)
 	words := append([]string{configFile, a.lookupEnv("ETCD_CONFIG_FILE")}, command...)
-	return isSnapshot(path, o.restore.snapshot) || slices.ContainsFunc(words, func(word string) bool {
+	if isSnapshot(path, o.restore.snapshot) || isSnapshot(path, o.inPlace.snapshot) {
+		return true
+	}
+	return slices.ContainsFunc(words, func(word string) bool {
 		if _, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(word, "-") {
 			word = value
 		}
@@ -60,7 +64,7 @@ func (a *app) isInput(c *cli.Context, o *startOptions, command []string, path st
 	})
 }
 
-// isSnapshot reports whether an output is the file of --restore-snapshot. That place may be on a server
+// isSnapshot reports whether an output is the snapshot to restore. That place may be on a server
 // that is down. All outputs are text, so the place is examined only if the output exists and is not text.
 func isSnapshot(output, place string) bool {
 	if info, err := os.Stat(output); err == nil && info.Mode().IsRegular() && place != "" {

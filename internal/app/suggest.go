@@ -57,8 +57,9 @@ func (a *app) suggestCommand(given string) []string {
 	switch given {
 	case "restore", "snapshot restore":
 		return []string{
-			"to restore a snapshot, start every node with an empty data directory and etcdinit exec --restore-snapshot LOCATION -- etcd …",
-			"if a member's disk is left, it may be newer than the snapshot: see etcdinit rescue --help",
+			`if the members have their disks, use --restore-in-place-snapshot: see "Go back to a snapshot" in docs/backup.md`,
+			"if all disks are empty, start every node with etcdinit exec --restore-snapshot LOCATION -- etcd …",
+			"if the quorum is lost and a member's disk is left, that disk may be newer than the snapshot: see etcdinit rescue --help",
 		}
 	case "status", "health", "endpoint", "alarm":
 		return []string{"to check the cluster, run etcdinit members", "to check a snapshot, run etcdinit snapshot status"}

@@ -22,16 +22,11 @@ import (
 // stopInterval is the pause before an etcd of the lost cluster is asked again.
 const stopInterval = time.Second
 
-// SkippedError explains why RunIfNeeded has left the member to its normal start.
-type SkippedError struct{ Why string }
-
-func (e *SkippedError) Error() string { return e.Why }
-
 // RunIfNeeded is Run for settings that apply at every start of a member. It returns a *SkippedError
 // unless the cluster is lost and all its members take part. docs/design/kubernetes.md has the table.
 func RunIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 	result, err := runIfNeeded(ctx, r)
-	if _, skipped := errors.AsType[*SkippedError](err); skipped || err == nil || r.Of != 0 || sleep.Canceled(ctx) {
+	if _, skipped := errors.AsType[*SkippedError](err); skipped || err == nil || r.OldCluster != 0 || sleep.Canceled(ctx) {
 		return result, err
 	}
 	exit.Describe(err).Warn(r.Node.Log)
@@ -47,7 +42,7 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 		return Run(ctx, r)
 	case state.Kind == seed.Broken, state.Pending:
 		return nil, &SkippedError{"the data in " + state.DataDir + " is damaged or was never released"}
-	case state.Kind == seed.Valid && r.Of != 0 && state.ClusterID != r.Of:
+	case state.Kind == seed.Valid && r.OldCluster != 0 && state.ClusterID != r.OldCluster:
 		return nil, &SkippedError{"this member already belongs to another cluster, " + state.ClusterID.String()}
 	}
 
@@ -73,7 +68,7 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 func runOnceStopped(ctx context.Context, r Options, state *seed.State) (*agent.Result, error) {
 	damaged := checkLikeStart(state, r.EtcdVersion).Kind == seed.Broken
 	for {
-		if err := awaitStop(ctx, r.Node, state, cmp.Or(r.Of, state.ClusterID), damaged); err != nil {
+		if err := awaitStop(ctx, r.Node, state, cmp.Or(r.OldCluster, state.ClusterID), damaged); err != nil {
 			return nil, err
 		}
 		if result, err := Run(ctx, r); exit.ReasonOf(err) != exit.ReasonEtcdRuns {

@@ -18,10 +18,10 @@ func TestNoDiskHasData(t *testing.T) {
 
 func TestNewestDataIsOfARemovedMember(t *testing.T) {
 	t.Parallel()
-	b := &recovery{
-		Options:  Options{Of: 0xc, OnSurvey: func(Survey) {}},
+	b := &newestDisk{run: run{
+		Options:  Options{OldCluster: 0xc, OnSurvey: func(Survey) {}},
 		position: barrier.LogPosition{ClusterID: "c", MemberID: "1", Term: 2, Index: 10, Voters: []string{"2", "3"}},
-	}
+	}}
 	err := b.chooseNewest(t.Context(), restore.Peers{Plan: newNodes(t, 1)[0].plan(t)})
 	exittest.WantRefusal(t, err, exit.Unsafe, "only-removed", "which was removed from cluster c")
 }

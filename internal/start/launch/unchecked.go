@@ -8,18 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/handoff"
 	"github.com/etcdinit/etcdinit/internal/start/volume"
-	"github.com/etcdinit/etcdinit/seed"
 )
-
-// markerInterval is how often an unchecked start looks for the file of --require-mark.
-const markerInterval = 250 * time.Millisecond
 
 // Unchecked is the start of an etcd that gets its command line as it is, because the agent cannot
 // manage that member.
@@ -31,6 +26,8 @@ type Unchecked struct {
 
 	// EmptyDiskSetting names a setting that an empty disk would have to obey, or is "".
 	EmptyDiskSetting string
+	// WithoutSetting describes a run that lacks that setting.
+	WithoutSetting string
 	// WrongValue is the error of the flags whose values only an empty disk needs.
 	WrongValue error
 	Marker     string        // the file of --require-mark
@@ -75,20 +72,20 @@ func (u Unchecked) warnOfStartDefrag() {
 func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 	etcd := u.Etcd
 	if err := u.WrongValue; err != nil {
-		if isEmpty(etcd) {
+		if volume.IsEmpty(etcd) {
 			return exit.Usage(err)
 		}
 		exit.Describe(err).Warn(u.Program.Log)
 		return nil
 	}
-	if err := u.awaitMarker(ctx); err != nil {
+	if err := volume.Await(ctx, etcd, u.Marker, u.Timeout, u.OnWait); err != nil {
 		return err
 	}
 	mistake := cmp.Or(etcd.Objections.Refusal(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
-	if mistake != nil && isEmpty(etcd) {
+	if mistake != nil && volume.IsEmpty(etcd) {
 		return mistake
 	}
-	if u.EmptyDiskSetting == "" || !isEmpty(etcd) {
+	if u.EmptyDiskSetting == "" || !volume.IsEmpty(etcd) {
 		return nil
 	}
 	return &exit.Error{
@@ -98,38 +95,7 @@ func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 		Note:    "Nothing was changed.",
 		Hints: []string{
 			"change etcd's configuration, so that it does not use " + u.Obstacle,
-			"to start an empty cluster anyway, run with --restore-snapshot= and without --enable-auth",
+			"to start an empty cluster anyway, run " + u.WithoutSetting,
 		},
 	}
-}
-
-// awaitMarker waits while the data directory is empty and its volume lacks the file of --require-mark.
-func (u Unchecked) awaitMarker(ctx context.Context) error {
-	if u.Marker == "" {
-		return nil
-	}
-	ctx, cancel := sleep.WithTimeout(ctx, u.Timeout)
-	defer cancel()
-	for attempt := 1; ; attempt++ {
-		dir := volume.Unmarked(u.Etcd, u.Marker)
-		if dir == "" || !isEmpty(u.Etcd) {
-			return nil
-		}
-		unmarked := volume.Refusal(dir, u.Marker, "check that the volume is mounted")
-		wait := progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg})
-		u.OnWait(wait.Within(ctx, markerInterval))
-		if sleep.For(ctx, markerInterval) == nil {
-			continue
-		}
-		if sleep.Canceled(ctx) {
-			return context.Cause(ctx)
-		}
-		return unmarked
-	}
-}
-
-// isEmpty reports whether etcd would find no data. A directory that cannot be read is left to etcd.
-func isEmpty(etcd *etcdconf.Config) bool {
-	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
-	return err == nil && state.Kind == seed.Empty
 }

@@ -127,10 +127,13 @@ func (s *State) StartsEmpty() bool { return s.chosen.empty }
 
 // WithContent adds to a plan the data that the members start with.
 func (s *State) WithContent(plan *seed.Plan, view *barrier.View, diskEmpty bool) (*seed.Plan, error) {
-	switch {
-	case s.config == nil, s.chosen.empty:
+	if s.config == nil || s.chosen.empty {
 		return plan, nil
-	case diskEmpty && s.Unread(view):
+	}
+	if err := s.config.Source.CheckPlan(plan); err != nil {
+		return nil, err
+	}
+	if diskEmpty && s.Unread(view) {
 		return plan.Staging(s.config.Source.Name()), nil
 	}
 	return plan.Restoring(s.staged, s.bump)

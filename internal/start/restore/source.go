@@ -29,8 +29,8 @@ type Config struct {
 	ReadOnly bool
 }
 
-// SnapshotSource supplies the data of a new cluster. A snapshot file is one source, and the
-// surviving disks of a lost cluster are the other.
+// SnapshotSource supplies the data of a new cluster. FromSnapshot is the source for empty disks, and
+// package recovery has those that replace old data.
 type SnapshotSource interface {
 	// Name names the data in messages.
 	Name() string
@@ -40,11 +40,13 @@ type SnapshotSource interface {
 	Observe(*barrier.View)
 	// Choose returns the snapshot, or the peers whose answers are still needed to choose it.
 	Choose(context.Context, Peers) (Choice, error)
+	// CheckPlan refuses members with which this data must not start.
+	CheckPlan(*seed.Plan) error
 	// Outdated reports whether the peers' answers overturn the last choice.
 	Outdated(*barrier.View) bool
 	// Finish is called after the release, while no etcd can listen here yet.
 	Finish() error
-	// Recovery describes a source that recovers a lost cluster. It is nil for any other.
+	// Recovery describes a source that replaces an old cluster's data. It is nil for any other.
 	Recovery() *diagnosis.Recovery
 }
 
@@ -79,6 +81,7 @@ func (f fixedSource) Name() string                { return f.snapshot.Name }
 func (fixedSource) Announce(*barrier.Config)      {}
 func (fixedSource) Observe(*barrier.View)         {}
 func (fixedSource) Outdated(*barrier.View) bool   { return false }
+func (fixedSource) CheckPlan(*seed.Plan) error    { return nil }
 func (fixedSource) Finish() error                 { return nil }
 func (fixedSource) Recovery() *diagnosis.Recovery { return nil }
 

@@ -2,8 +2,13 @@
 package volume
 
 import (
+	"context"
+	"time"
+
+	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -26,4 +31,38 @@ func Refusal(dir, marker, mountHint string) *exit.Error {
 		Details: []string{exit.Detail("--require-mark", marker)}, Note: "Nothing was changed.",
 		Hints: []string{mountHint, "if the right volume is mounted and new, create the file on it"},
 	}
+}
+
+// markerInterval is how often Await looks for the file of --require-mark.
+const markerInterval = 250 * time.Millisecond
+
+// Await waits while the data directory is empty and its volume lacks the file of --require-mark.
+func Await(ctx context.Context, etcd *etcdconf.Config, marker string, timeout time.Duration, onWait func(progress.Wait)) error {
+	if marker == "" {
+		return nil
+	}
+	ctx, cancel := sleep.WithTimeout(ctx, timeout)
+	defer cancel()
+	for attempt := 1; ; attempt++ {
+		dir := Unmarked(etcd, marker)
+		if dir == "" || !IsEmpty(etcd) {
+			return nil
+		}
+		unmarked := Refusal(dir, marker, "check that the volume is mounted")
+		wait := progress.Wait{For: "the volume", Attempt: attempt}.Because(exit.Message{Msg: unmarked.Msg})
+		onWait(wait.Within(ctx, markerInterval))
+		if sleep.For(ctx, markerInterval) == nil {
+			continue
+		}
+		if sleep.Canceled(ctx) {
+			return context.Cause(ctx)
+		}
+		return unmarked
+	}
+}
+
+// IsEmpty reports whether etcd would find no data. A directory that cannot be read is left to etcd.
+func IsEmpty(etcd *etcdconf.Config) bool {
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	return err == nil && state.Kind == seed.Empty
 }

@@ -51,19 +51,19 @@ type Source struct {
 	Command func(place string) string
 }
 
-// Parse reads the value of --restore-snapshot: a path, file:///path, or an http, https or s3 URL.
+// Parse reads where a snapshot is: a path, file:///path, or an http, https or s3 URL.
 // It opens nothing.
 func Parse(place string) (*Source, error) {
 	if strings.HasPrefix(strings.ToLower(place), "s3://") {
 		at, err := snapstore.ParseLocation(place)
 		if err != nil {
-			return nil, fmt.Errorf("--restore-snapshot: %w", err)
+			return nil, err
 		}
 		return &Source{Name: at.String(), place: place, at: at}, nil
 	}
 	u, err := url.Parse(place)
 	if err != nil && (strings.HasPrefix(place, "http://") || strings.HasPrefix(place, "https://")) { // err may show a password
-		return nil, errors.New("--restore-snapshot is not a valid URL; in a password, write % as %25, / as %2F and ? as %3F")
+		return nil, errors.New("the snapshot's address is not a valid URL; in a password, write % as %25, / as %2F and ? as %3F")
 	}
 	if err != nil || !strings.Contains(place, "://") {
 		return Local(place), nil // a path may have any character
@@ -76,7 +76,7 @@ func Parse(place string) (*Source, error) {
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
 		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport)}, nil
 	}
-	return nil, fmt.Errorf("--restore-snapshot %s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
+	return nil, fmt.Errorf("%s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
 }
 
 // Local is a file or a directory on this host.
@@ -161,7 +161,7 @@ func openRegular(path string) (*os.File, fs.FileInfo, error) {
 		if irregular || errors.Is(err, fs.ErrNotExist) {
 			status, reason = exit.Config, exit.ReasonSnapshotMissing
 		}
-		const msg = "the snapshot to restore cannot be read (--restore-snapshot)"
+		const msg = "the snapshot to restore cannot be read"
 		return nil, nil, &exit.Error{Status: status, Reason: reason, Msg: msg, Err: err}
 	}
 	return f, info, nil

@@ -79,7 +79,7 @@ func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, er
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.place, http.NoBody)
 	if err != nil {
 		return nil, &exit.Error{
-			Status: exit.Config, Reason: exit.ReasonSnapshotMissing, Msg: "--restore-snapshot is not a valid URL", Err: hosturl.Cause(err),
+			Status: exit.Config, Reason: exit.ReasonSnapshotMissing, Msg: "the snapshot's address is not a valid URL", Err: hosturl.Cause(err),
 		}
 	}
 	req.Header.Set("Accept-Encoding", "identity")
@@ -107,7 +107,7 @@ func (d *download) requestError(err error) error {
 		return &exit.Error{
 			Status: exit.Unusable, Reason: exit.ReasonSnapshotUnusable, Msg: d.Name + " cannot be restored: " + redirect.Reason,
 			Details: []string{exit.Detail("redirect to", redirect.Target)},
-			Hints:   []string{"set --restore-snapshot to the snapshot's final URL"},
+			Hints:   []string{"name the snapshot by its final URL"},
 		}
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)

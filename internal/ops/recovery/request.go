@@ -1,0 +1,111 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+const (
+	// requestLifetime makes an abandoned request harmless. The cluster's ID does that only for a request
+	// that was carried out.
+	requestLifetime = time.Hour
+	// maxClockAhead lets a request with a wrong time zone hold now, and not hours later. It is limited,
+	// because a power cut may set the clock back to before an old request.
+	maxClockAhead = 24 * time.Hour
+)
+
+// Request asks for a restore in place.
+type Request struct {
+	Snapshot    seed.Snapshot
+	Cluster     types.ID // The data of this cluster is discarded.
+	RequestedAt time.Time
+}
+
+// Expiry is the last time at which a start takes up the request.
+func (q Request) Expiry() time.Time { return q.RequestedAt.Add(requestLifetime) }
+
+// HoldsAt reports whether the request's time permits a restore in place.
+func (q Request) HoldsAt(now time.Time) bool { return q.checkTime(now) == nil }
+
+// Preview describes what a start would do with the request, and writes nothing. The error is a
+// *SkippedError if the request does not apply.
+func (q Request) Preview(now time.Time, etcd *etcdconf.Config) (string, error) {
+	state, err := q.inspect(now, etcd)
+	if err != nil {
+		return "", err
+	}
+	if state.Rebirth != "" {
+		return "would finish the restore in place to which this member has committed", nil
+	}
+	text := fmt.Sprintf("would restore %s in place over cluster %s, once all members have restarted with the request",
+		q.Snapshot.Name, q.Cluster)
+	if state.Kind == seed.Empty {
+		text += ", if another member has that cluster's data"
+	}
+	return text, nil
+}
+
+// inspect returns the state of the disk. The error is a *SkippedError if the request does not apply to it.
+func (q Request) inspect(now time.Time, etcd *etcdconf.Config) (*seed.State, error) {
+	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
+	if err != nil {
+		if !q.HoldsAt(now) {
+			return nil, q.checkTime(now) // The ordinary start deals with the disk.
+		}
+		return nil, err
+	}
+	if state.Kind == seed.Broken {
+		inLog, _ := seed.Identify(etcd.DataDir, etcd.WALDir) // A damaged log names no cluster.
+		state.ClusterID = inLog.ClusterID
+	}
+	return state, q.check(now, state)
+}
+
+// check returns a *SkippedError unless the request applies to the disk at this time.
+func (q Request) check(now time.Time, disk *seed.State) error {
+	if disk.Rebirth != "" {
+		return nil // A commit never expires, because other members may already run the new cluster.
+	}
+	if err := q.checkDisk(disk); err != nil {
+		return err
+	}
+	return q.checkTime(now)
+}
+
+func (q Request) checkDisk(disk *seed.State) error {
+	switch {
+	case disk.Kind == seed.Empty:
+		return nil // The peers show which cluster this node belongs to.
+	case disk.Misplaced, disk.Layout:
+		return &SkippedError{"a part of this member's data is missing or misplaced"}
+	case disk.ClusterID == 0:
+		return &SkippedError{"the damaged data does not show its cluster"}
+	case disk.ClusterID != q.Cluster:
+		return &SkippedError{fmt.Sprintf("it names cluster %s, but this member belongs to cluster %s", q.Cluster, disk.ClusterID)}
+	case slices.Contains(disk.Removed, disk.MemberID):
+		return &SkippedError{"this member was removed from the cluster"}
+	case disk.Pending, disk.Kind == seed.Valid && disk.Self == nil:
+		return &SkippedError{"this member has not joined the cluster yet"}
+	}
+	return nil
+}
+
+func (q Request) checkTime(now time.Time) error {
+	begin := q.RequestedAt.Add(-maxClockAhead)
+	expiry := q.Expiry().UTC().Format(time.RFC3339)
+	switch {
+	case now.After(q.Expiry()):
+		return &SkippedError{"it expired at " + expiry}
+	case now.Before(begin):
+		return &SkippedError{
+			"its time is more than a day ahead, so it will apply to a start from " + begin.UTC().Format(time.RFC3339) + " until " + expiry,
+		}
+	}
+	return nil
+}

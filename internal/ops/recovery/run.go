@@ -1,0 +1,214 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/agent"
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/handoff"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// nothingChanged is the note of every refusal that leaves the old data in place.
+const nothingChanged = "Nothing was changed."
+
+// Options are the settings of a quorum recovery or a restore in place.
+type Options struct {
+	Node        agent.Node
+	Owner       *seed.Owner
+	RequireMark string
+	EtcdVersion string
+	// OldCluster is the cluster whose data is replaced; 0 for a run that only lists the data of each member.
+	OldCluster types.ID
+	// Bump is added to the latest revision, and everything before it is marked as compacted.
+	Bump uint64
+	// AgreeOnBump makes Bump a target, as in restore.Config.
+	AgreeOnBump bool
+
+	// These are as in agent.Config, for a run that is part of a member's start.
+	VersionTyped bool
+	CheckSeeding func(context.Context) error
+	Handoff      handoff.Options
+
+	// The other fields are for a quorum recovery.
+
+	// AtLeast is the end of the newest log that the operator has seen. Older data is refused,
+	// because a disk is then missing. The zero value accepts any data.
+	AtLeast seed.Past
+	// EtcdPath is the etcd that opens a copy of the newest data.
+	EtcdPath string
+	// WithDiscovery returns this run's command with another discovery source. It may be nil.
+	WithDiscovery func(source string) string
+	// OnSurvey is called with the data of each member, before anything is written.
+	OnSurvey func(Survey)
+
+	// These are set by RunIfNeeded.
+	ifNeeded bool
+	onChosen func() // may be nil
+}
+
+// SkippedError explains why RunIfNeeded or RestoreInPlace has left the member to its normal start.
+type SkippedError struct{ Why string }
+
+func (e *SkippedError) Error() string { return e.Why }
+
+// dataSource supplies the data that replaces the old cluster's.
+type dataSource interface {
+	restore.SnapshotSource
+	// adoptCommit refuses the commit of an earlier run if this source cannot continue it.
+	adoptCommit(*seed.Rebirth) error
+	// readOldData checks and reads the old data. It is not called if only the renames are left.
+	readOldData(*seed.State) error
+}
+
+// run is one attempt to replace this node's data, with what it knows about the old data.
+type run struct {
+	Options
+	dataDir, walDir string // of the old data
+	here            *seed.Past
+	position        barrier.LogPosition // what is reported to the other members
+	members         []seed.Member       // of the old cluster, according to this disk
+	version         string              // of the etcd that this disk's data belongs to
+}
+
+func newRun(o Options) run {
+	return run{Options: o, dataDir: o.Node.Etcd.DataDir, walDir: o.Node.Etcd.WALDir}
+}
+
+// isDryRun reports whether the run only lists the members' data.
+func (r *run) isDryRun() bool { return r.OldCluster == 0 }
+
+// replaceData bootstraps the new cluster next to the old data, and swaps it in. It returns the result of
+// that bootstrap, which is blank if only the renames were left.
+func (r *run) replaceData(ctx context.Context, old *seed.State, source dataSource) (*agent.Result, error) {
+	within, wal, err := seed.RebirthDirs(r.dataDir, r.walDir)
+	if err != nil {
+		return nil, err
+	}
+	if old.Rebirth != "" {
+		if finished, err := r.resume(source, within, wal); finished || err != nil {
+			return &agent.Result{}, err
+		}
+	}
+	if err = source.readOldData(old); err != nil {
+		return nil, err
+	}
+	etcd := *r.Node.Etcd
+	etcd.DataDir = within
+	etcd.WALDir = wal
+	etcd.InitialClusterState = ""
+	if !r.Node.Discovery.FromInitialCluster() {
+		etcd.InitialCluster = "" // It may be stale, and etcd does not read it once there is data.
+	}
+	cfg := agent.Config{
+		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, VersionTyped: r.VersionTyped,
+		CheckSeeding: r.CheckSeeding, Handoff: r.Handoff, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
+		Restore: &restore.Config{Source: source, Bump: r.Bump, AgreeOnBump: r.AgreeOnBump, ReadOnly: r.isDryRun()},
+	}
+	cfg.Etcd = &etcd
+	return agent.Init(ctx, cfg, false)
+}
+
+func recoveredFrom(s *seed.State) *seed.Rebirth {
+	if s.Record == nil || s.Record.Restored == nil {
+		return nil
+	}
+	return s.Record.Restored.Rebirth
+}
+
+// resume continues a run that has committed here. If its seed is released, only the renames are left.
+func (r *run) resume(source dataSource, within, wal string) (finished bool, err error) {
+	state, err := seed.Inspect(within, wal)
+	if err != nil {
+		return false, err
+	}
+	if state.Kind == seed.Empty { // The run was killed between the renames of its commit.
+		if _, err = seed.Clean(within, wal); err == nil {
+			state, err = seed.Inspect(within, wal)
+		}
+		if err != nil || state.Kind == seed.Empty {
+			return false, err
+		}
+	}
+	made := recoveredFrom(state)
+	if made != nil {
+		if err := source.adoptCommit(made); err != nil {
+			return false, err
+		}
+	}
+	if state.Kind != seed.Valid || !state.Pending || made == nil {
+		return true, r.Finish()
+	}
+	return false, nil
+}
+
+// readLog reads the end of the old log, and the old members.
+func (r *run) readLog(state *seed.State) (err error) {
+	r.here, err = seed.PastOf(state)
+	if err != nil {
+		return err
+	}
+	r.position.ClusterID = r.here.ClusterID.String()
+	r.position.MemberID = r.here.MemberID.String()
+	r.position.Term = r.here.Term
+	r.position.Index = r.here.Index
+	r.position.Learner = state.Self != nil && state.Self.IsLearner
+	r.members, r.version = state.Members, state.Version
+	voters, err := seed.Voters(state)
+	for _, m := range voters {
+		r.position.Voters = append(r.position.Voters, m.ID.String())
+	}
+	return err
+}
+
+// Finish replaces the old data by the released seed.
+func (r *run) Finish() error {
+	_, err := seed.Settle(r.dataDir, r.walDir, r.Node.Log)
+	changed, ok := errors.AsType[*seed.Error](err)
+	if !ok || changed.Kind != seed.Foreign {
+		return err
+	}
+	const suffix = "came-late"
+	e := &exit.Error{
+		Status: exit.Foreign, Reason: exit.ReasonChangedSinceRebirth,
+		Msg:     "the old data in " + r.dataDir + " changed after this member had committed to the new cluster",
+		Details: []string{changed.Error()}, Note: "The new cluster has started without these changes.",
+		Hints: []string{
+			"if the wrong volume is mounted, mount the right one and run this again",
+			"otherwise stop etcd here, and move the data aside so that this node can join the new cluster:",
+		},
+	}
+	within, wal, err := seed.RebirthDirs(r.dataDir, r.walDir)
+	if err != nil {
+		return errors.Join(e, err)
+	}
+	state, err := seed.Inspect(r.dataDir, r.walDir)
+	if err != nil {
+		return errors.Join(e, err)
+	}
+	to := fixcmd.AsidePath(state, suffix) + "/"
+	e.Commands = append(fixcmd.MoveAside(state, r.walDir, suffix), "mv "+shell.Word(filepath.Dir(within))+" "+shell.Word(to))
+	if r.walDir != "" {
+		e.Commands = append(e.Commands, "mv "+shell.Word(wal)+" "+shell.Word(to+"rebirth-wal"))
+	}
+	return e
+}
+
+// inspectNewData returns the state of the directory after the swap.
+func (r *run) inspectNewData() (*seed.State, error) {
+	state, err := seed.Inspect(r.dataDir, r.walDir)
+	if err != nil {
+		return nil, err
+	}
+	return state, diagnosis.CheckStartable(state)
+}
