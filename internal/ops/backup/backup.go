@@ -124,7 +124,7 @@ func Save(ctx context.Context, o Options) (*Result, error) {
 func (r *run) askAndPrune(ctx context.Context, result *Result) (answer, error) {
 	lacksRequiredCheck := r.RequireRestorable && r.unchecked != nil
 	prunes := r.Policy.Prunes() && !result.Skipped && !lacksRequiredCheck
-	listing, err := r.list(ctx)
+	listing, err := r.listAfterSave(ctx, result)
 	if err != nil && prunes {
 		return answer{restorable: Unknown}, err
 	}
