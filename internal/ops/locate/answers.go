@@ -62,7 +62,9 @@ func identify(ctx context.Context, access etcdclient.Access, endpoints []string,
 			}
 		}
 	}
-	slices.SortFunc(got, func(x, y answer) int { return slices.Index(endpoints, x.endpoint) - slices.Index(endpoints, y.endpoint) })
+	slices.SortFunc(got, func(x, y answer) int {
+		return slices.Index(endpoints, x.endpoint) - slices.Index(endpoints, y.endpoint)
+	})
 	return got
 }
 
