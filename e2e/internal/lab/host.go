@@ -305,6 +305,12 @@ func (h *Host) ListenUnixgram(name string) net.PacketConn {
 	return h.listenPacket("unixgram", name)
 }
 
+// CaptureTCP opens a raw socket, which gets a copy of each TCP segment that this host receives over IPv4.
+func (h *Host) CaptureTCP() net.PacketConn {
+	h.lab.t.Helper()
+	return h.listenPacket("ip4:tcp", "0.0.0.0")
+}
+
 func (h *Host) listenPacket(network, addr string) net.PacketConn {
 	h.lab.t.Helper()
 	var conn net.PacketConn

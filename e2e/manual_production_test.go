@@ -1,0 +1,66 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestManualOnProduction runs the steps that do not fit into followManual, which expects all keys to stay.
+func TestManualOnProduction(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, productionSetup)
+	s.install(&admin{site: s, t: t})
+	for _, task := range []manualTask{
+		{"clients", (*admin).findAsClient},
+		{"stopped member", (*admin).checkStoppedMember},
+		{"start over", (*admin).startOver},
+	} {
+		t.Run(task.name, func(t *testing.T) { task.run(&admin{site: s, t: t}) })
+	}
+}
+
+func (a *admin) findAsClient() {
+	steps := a.read(clientsPage + "#finding-the-cluster")
+	a.run(steps.Block("srv"), a.desk)
+	a.run(steps.Block("endpoints"), a.desk)
+}
+
+// checkStoppedMember compares the check's output with the page's sample.
+func (a *admin) checkStoppedMember() {
+	steps := a.read(operationsPage + "#check-the-cluster")
+	a.run("systemctl stop etcd", a.members[2])
+	a.put("a leader")
+	result := a.try(steps.Block("check"), a.members[0])
+	a.run("systemctl start etcd", a.members[2])
+
+	require.Equal(a.t, 34, result.Status)
+	require.Regexp(a.t, "etcd-3 +"+steps.Inline("silent"), result.Stdout)
+	varying := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|leader|voter\b|[ …\n]`)
+	printed := varying.ReplaceAllString(output(result), "")
+	for line := range strings.Lines(steps.All("text")[0].Text) {
+		require.Contains(a.t, printed, varying.ReplaceAllString(line, ""))
+	}
+}
+
+func (a *admin) startOver() {
+	steps := a.read(operationsPage + "#start-over")
+	first := a.members[0]
+	const clusterID = `cluster (\w+)`
+	oldID := a.find(clusterID, a.awaitHealthy())
+
+	a.run(steps.Inline("systemctl stop etcd etcdinit-snapshot.timer"), a.members...)
+	a.run(steps.Follow("backup.md#move-a-members-data-aside").Block("aside"), a.members...)
+	a.run("sed -i s/snapshots/second/ /etc/etcd/etcdinit.env", a.members...)
+	start := steps.Follow("install-systemd.md#first-start")
+	a.run(a.fill(start.Block("location"), "snapshots", "second"), first)
+	a.run(start.Block("first-start"), a.members...)
+	a.run(steps.Follow("#turn-on-authentication").Block("auth"), first)
+
+	require.NotEqual(a.t, oldID, a.find(clusterID, a.awaitHealthy()))
+	require.Empty(a.t, a.keys(first, "/app/"))
+}
