@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/seed"
@@ -16,7 +17,13 @@ func MoveAside(s *seed.State, walDir, suffix string) []string {
 	to := AsidePath(s, suffix)
 	list := []string{"mv " + shell.Word(s.DataDir+"/member") + " " + shell.Word(to)}
 	if walDir != "" && filepath.Clean(walDir) != filepath.Join(s.DataDir, "member", "wal") {
-		list = append(list, "mv "+shell.Word(walDir)+"/*.wal "+shell.Word(to+"/"))
+		files := []string{shell.Word(walDir) + "/*.wal"}
+		for _, path := range s.Ignored { // Without a log, a file such as 0.tmp would show a lost one.
+			if filepath.Dir(path) == filepath.Clean(s.WALDir) {
+				files = append(files, shell.Word(path))
+			}
+		}
+		list = append(list, "mv "+strings.Join(files, " ")+" "+shell.Word(to+"/"))
 	}
 	return list
 }
