@@ -64,6 +64,8 @@ func TestManualRareTasks(t *testing.T) {
 	t.Run(productionSetup.name, func(t *testing.T) {
 		followManual(t, productionSetup, []manualTask{
 			{"drill", (*admin).drill},
+			{"go back with slips", (*admin).goBackWithSlips},
+			{"go back to the old password", (*admin).goBackToOldPassword},
 			{"new CA", (*admin).changeCA},
 			{"lost password", (*admin).resetLostPassword},
 			{"new machine", (*admin).replaceMachine},
@@ -77,16 +79,18 @@ func TestManualRareTasks(t *testing.T) {
 			{"shutdown", (*admin).shutDown},
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
-			{"give up going back", (*admin).giveUpGoingBack},
+			{"disk snapshot", (*admin).goBackToDiskSnapshot},
 			{"authentication", (*admin).turnOnAuthentication},
 			{"restore", (*admin).restoreByHand},
 			{"move the data", (*admin).moveData},
 			{"move the WAL", (*admin).moveWAL},
 			{"go back with a separate WAL", (*admin).goBack},
+			{"damaged logs", (*admin).restoreOverDamagedLogs},
 		})
 	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
 		followManual(t, existingClusterSetup, []manualTask{
+			{"go back without a quorum", (*admin).goBackWithoutQuorum},
 			{"move to DNS", (*admin).moveToDNS},
 			{"total loss with DNS", (*admin).restoreAutomatically},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},

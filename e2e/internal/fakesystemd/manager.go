@@ -1,7 +1,7 @@
 //go:build e2e
 
 // Package fakesystemd stands in for systemd on a host of the lab, so that the manual's systemctl
-// commands run as printed.
+// and journalctl commands run as printed.
 //
 // It reads the host's real units and drop-ins, and runs their commands with their user, variables and
 // directories. It has no sandbox and no ordering, its timers never fire, and it does not restart a
@@ -26,9 +26,9 @@ import (
 // address is where the manager listens, in the host's own network namespace.
 const address = "127.0.0.1:1"
 
-// client is the host's systemctl. It sends its arguments to the manager.
+// client is the host's systemctl and journalctl. It sends its name and its arguments to the manager.
 const client = `#!/bin/sh
-exec curl --silent --fail-with-body --data-urlencode "arguments=$*" http://` + address + "\n"
+exec curl --silent --fail-with-body --data-urlencode "arguments=$*" http://` + address + "/${0##*/}\n"
 
 // Manager runs the services of one host.
 type Manager struct {
@@ -41,7 +41,7 @@ type Manager struct {
 	timers      map[string]bool     // whether each is active
 }
 
-// Install replaces the systemctl of a host, which must have its own /usr, /etc, /run and /var/lib.
+// Install replaces the systemctl and journalctl of a host, which must have its own /usr, /etc, /run and /var/lib.
 // All services get these variables, as with DefaultEnvironment=.
 func Install(tb testing.TB, host *lab.Host, environment ...string) *Manager {
 	tb.Helper()
@@ -51,6 +51,7 @@ func Install(tb testing.TB, host *lab.Host, environment ...string) *Manager {
 	}
 	host.Write("systemctl", client)
 	host.MustRun("install", "systemctl", "/usr/bin/")
+	host.MustRun("install", "systemctl", "/usr/bin/journalctl")
 	listener := host.Listen(address)
 	go func() {
 		_ = http.Serve(listener, http.HandlerFunc(m.handle)) // It ends when the test closes the listener.
@@ -85,8 +86,21 @@ func (m *Manager) Journal(name string) string {
 
 func (m *Manager) handle(w http.ResponseWriter, r *http.Request) {
 	arguments := r.FormValue("arguments")
+	if r.URL.Path == "/journalctl" {
+		m.journalctl(w, strings.Fields(arguments))
+		return
+	}
 	if err := m.systemctl(w, strings.Fields(arguments)); err != nil {
 		http.Error(w, fmt.Sprintf("systemctl %s: %v", arguments, err), http.StatusInternalServerError)
+	}
+}
+
+// journalctl prints the Journal of each unit that follows -u, and ignores all other flags.
+func (m *Manager) journalctl(stdout io.Writer, arguments []string) {
+	for i := 1; i < len(arguments); i++ {
+		if arguments[i-1] == "-u" {
+			fmt.Fprint(stdout, m.Journal(arguments[i]))
+		}
 	}
 }
 
@@ -113,6 +127,10 @@ func (m *Manager) systemctl(stdout io.Writer, arguments []string) error {
 			return err
 		}
 		fmt.Fprint(stdout, u.text)
+	case "status":
+		if s := m.lastStart(fullName(operands[0])); s != nil {
+			fmt.Fprintf(stdout, "Status: %q\n", s.lastStatus())
+		}
 	case "daemon-reload":
 		m.reload()
 	case "set-environment":

@@ -30,6 +30,7 @@ type service struct {
 
 	mu        sync.Mutex
 	stopping  bool
+	status    string // the last STATUS= that a process has sent
 	processes []*lab.Proc
 }
 
@@ -112,10 +113,27 @@ func (s *service) readNotifications(socket net.PacketConn) {
 		if err != nil {
 			return
 		}
-		if strings.Contains(string(message[:n]), "READY=1") {
-			setReady()
+		for line := range strings.SplitSeq(string(message[:n]), "\n") {
+			if line == "READY=1" {
+				setReady()
+			}
+			if status, ok := strings.CutPrefix(line, "STATUS="); ok {
+				s.setStatus(status)
+			}
 		}
 	}
+}
+
+func (s *service) setStatus(status string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status = status
+}
+
+func (s *service) lastStatus() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
 }
 
 // waitReady waits as systemctl start does for the types notify and oneshot.
