@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -92,14 +91,20 @@ func loseAllVolumes(t *testing.T, ns string) {
 // sharedClaim creates a ReadWriteMany claim and returns its directory on the node.
 func sharedClaim(t *testing.T, ns, name string) string {
 	t.Helper()
-	volume := must(t, `kubectl -n %[1]s apply -f - >&2 <<END
+	must(t, `kubectl -n %[1]s apply -f - <<END
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: %[2]s}
 spec: {accessModes: [ReadWriteMany], storageClassName: shared, resources: {requests: {storage: 1Gi}}}
 END
-kubectl -n %[1]s wait pvc/%[2]s --for=jsonpath='{.status.phase}'=Bound --timeout=1m >&2
-kubectl -n %[1]s get pvc %[2]s -o jsonpath='{.spec.volumeName}'`, ns, name)
+kubectl -n %[1]s wait pvc/%[2]s --for=jsonpath='{.status.phase}'=Bound --timeout=1m`, ns, name)
+	return claimDir(t, ns, name)
+}
+
+// claimDir returns the directory of a bound claim on the node.
+func claimDir(t *testing.T, ns, name string) string {
+	t.Helper()
+	volume := must(t, "kubectl -n %s get pvc %s -o jsonpath='{.spec.volumeName}'", ns, name)
 	dir, _ := work(t)
 	return filepath.Join(dir, "pv", strings.TrimPrefix(volume, "pv-"))
 }
@@ -153,7 +158,7 @@ func TestDrillKustomizeVolume(t *testing.T) {
 	must(t, "install -d -m 0770 -g 65532 %s/etcd", volume)
 	recipient := must(t, "age-keygen -o %[2]s && kubectl -n %[1]s create secret generic etcd-backup-key --from-file=%[2]s >&2 && "+
 		"age-keygen -y %[2]s", ns, filepath.Join(t.TempDir(), "key.txt"))
-	apply := func(literals string, patches ...string) {
+	apply := func(literals string) {
 		must(t, "kubectl apply -k %s", kustomization(t, ns, "namespace: "+ns+`
 resources: [../base]
 components: [../components/backup-volume, ../components/backup-restore, ../components/backup-encryption, ../components/defrag,
@@ -161,7 +166,7 @@ components: [../components/backup-volume, ../components/backup-restore, ../compo
 configMapGenerator:
 - {name: etcd-backup, literals: [age-recipient=`+recipient+`, `+literals+`], options: {disableNameSuffixHash: true}}
 transformers: [../parameters]
-`+everyMinute+anotherUser+strings.TrimPrefix(noPausePatch, "patches:\n")+targetedPatches(patches...)))
+`+everyMinute+anotherUser+strings.TrimPrefix(noPausePatch, "patches:\n")))
 	}
 	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
@@ -180,27 +185,15 @@ transformers: [../parameters]
 		t.Errorf("the defragmentation:\n%s", log)
 	}
 
-	// This operator has forgotten to remove allow-empty.
 	operator := newOperator(t, c)
-	operator.apply = func(s taskSettings) {
-		patches := operator.snapshotPatches(t, s)
-		if s.suspended {
-			patches = append(patches, operator.suspensionPatch(t))
-		}
-		apply("location=/backup/etcd/, allow-empty=true", patches...)
-		rolledOut(t, ns)
-	}
+	operator.container = "etcd"
+	operator.shell = zsh
+	const partition = `kubectl -n %s patch statefulset etcd -p 'spec: {updateStrategy: {rollingUpdate: {partition: %d}}}'`
+	must(t, partition, ns, 1)
+	zsh.refuses(t, ns, operator.script(goBackSection, setEnvBlock), "partition: 0")
+	must(t, partition, ns, 0)
 	operator.goBack(t, "/backup/etcd")
-}
-
-// targetedPatches is like inlinePatches, but applies each patch to all objects of its kind.
-func targetedPatches(patches ...string) string {
-	var entries strings.Builder
-	for _, patch := range patches {
-		kind := regexp.MustCompile(`kind: \w+`).FindString(patch)
-		fmt.Fprintf(&entries, "- target: {%s}\n  patch: %q\n", kind, patch)
-	}
-	return entries.String()
+	operator.deleteOldData(t, 0, dataMount, dataMount+"/data")
 }
 
 // TestDrillChart saves to S3 with authentication on. The release is uninstalled, too, so that only the

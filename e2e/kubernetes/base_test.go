@@ -242,11 +242,15 @@ func TestBase(t *testing.T) {
 		operations.elsewhere("Fewer members", 0) // TestHeal
 		operations.elsewhere("Fewer members", 1) // TestOwnLife
 		operations.elsewhere(backupSection, 0)   // TestOwnChart
-		operations.elsewhere(lossSection, 0)     // TestRestoreWithoutQuorum
-		tasks := map[string]int{pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, goBackSection: 2, functionSection: 1}
+		readme.elsewhere(peerPortSection, 0)     // TestTLS
+		tasks := map[string]int{
+			pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, forecastSection: 1, // TestProductionTasks
+			goBackSection: finalSaveBlock + 1, removalSection: 2, oldDataSection: 1, // TestGoBackWithSlips, TestDrillKustomizeVolume
+			lossSection: 3, emptyVolumeSection: 1, // TestRestoreWithoutQuorum
+		}
 		for title, blocks := range tasks {
 			for n := range blocks {
-				operations.elsewhere(title, n) // TestProductionTasks
+				operations.elsewhere(title, n)
 			}
 		}
 		operations.complete(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// failureWord begins the message of a block that refuses or fails. Such a block may still exit with 0.
+// failureWord begins the message of a block that refuses or fails.
 const failureWord = "FAILED"
 
 // shell is the command line of a reader's shell, which continues after an error.
@@ -50,12 +50,13 @@ func (s shell) succeeds(t *testing.T, commands string) string {
 	return out
 }
 
-// refuses pastes commands that must print the message, and leave the namespace's claims and members alone.
+// refuses pastes commands that must fail with the message, and leave the namespace's claims and members alone.
 func (s shell) refuses(t *testing.T, ns, commands, message string) {
 	t.Helper()
 	claimsBefore := claims(t, ns)
 	podsBefore := pods(t, ns)
-	out, _ := s.paste(t, commands)
+	out, err := s.paste(t, commands)
+	require.Error(t, err, out)
 	require.Contains(t, out, message)
 	require.Equal(t, claimsBefore, claims(t, ns))
 	for name := range podsBefore {

@@ -69,7 +69,7 @@ func (p *page) runIn(t *testing.T, ns, title string, n int) {
 
 // inNamespace rewrites a page's commands for another namespace than etcd.
 func inNamespace(ns, commands string) string {
-	return strings.NewReplacer("-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(commands)
+	return strings.NewReplacer("NS=etcd", "NS="+ns, "-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(commands)
 }
 
 // snippet returns the n-th YAML block under a heading.

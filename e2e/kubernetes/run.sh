@@ -49,6 +49,9 @@ for minor in 3.5 3.6; do
 	"$dir/images/archive" "localhost/debian-layout:$minor" "$dir/images/debian-$minor.tar" /usr/local/bin/etcd \
 		"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$(command -v busybox)=/bin/sh" link:/run=/var/run
 done
+# For the temporary container that deletes old data.
+"$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/operations-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
+	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm link:sh=/bin/sleep
 
 cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"

@@ -10,6 +10,7 @@ import (
 	"net"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,13 +24,16 @@ import (
 
 // These are headings of the operations page.
 const (
-	pauseSection    = "Pause the cluster"
-	renewSection    = "Renew certificates"
-	jobSection      = "Run a Job"
-	quotaSection    = "A full quota"
-	goBackSection   = "Go back to a snapshot"
-	functionSection = "The restore function"
-	lossSection     = "Only snapshots are left"
+	pauseSection       = "Pause the cluster"
+	renewSection       = "Renew certificates"
+	jobSection         = "Run a Job"
+	quotaSection       = "A full quota"
+	goBackSection      = "Go back to a snapshot"
+	removalSection     = "Remove the request"
+	oldDataSection     = "Delete the old data"
+	emptyVolumeSection = "Give a member an empty volume"
+	forecastSection    = "Test the restore"
+	lossSection        = "Only snapshots are left"
 )
 
 const (
@@ -41,36 +45,41 @@ const (
 	mistakeKey = "mistake"
 )
 
-// taskSettings are what a task changes in the values or the manifests for a while.
-type taskSettings struct {
-	suspended bool   // The CronJobs start no Jobs.
-	snapshot  string // The members restore this file instead of the newest.
-}
-
 // operator follows the tasks of the operations page.
 type operator struct {
 	*client
 	manual *page
 	shell  shell
-	// apply deploys the settings, and waits for the rollout.
-	apply func(taskSettings)
+
+	statefulSet string
+	container   string // runs etcdinit
+	release     string // is empty without etcdinit's chart
+	hasDefrag   bool   // The release has a second CronJob.
+	// choice is the page's line that sets SNAPSHOT and CLUSTER, once the operator has pasted it.
+	choice string
 	// reconnect returns a new client. It is set if the client logs in with a password.
 	reconnect func() *client
 }
 
 func newOperator(t *testing.T, c *client) *operator {
 	t.Helper()
-	return &operator{client: c, manual: read(t, operationsPage), shell: bash}
+	return &operator{client: c, manual: read(t, operationsPage), shell: bash, statefulSet: "etcd", container: "etcdinit"}
 }
 
-// withFunctions returns commands for the cluster's namespace, in a shell that has the page's functions.
-func (o *operator) withFunctions(commands string) string {
-	return inNamespace(o.ns, o.manual.blocks[jobSection][0]+"\n"+o.manual.blocks[functionSection][0]+"\n"+commands)
+// inShell returns commands for a shell that has the page's function and variables. It edits only the
+// variables, so a block that names the namespace or the StatefulSet anywhere else fails.
+func (o *operator) inShell(commands string) string {
+	names := strings.NewReplacer("NS=etcd", "NS="+o.ns, "STS=etcd", "STS="+o.statefulSet, "BACKUP=etcd", "BACKUP="+o.statefulSet,
+		"RELEASE=etcd", "RELEASE="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
+	lines := []string{o.manual.blocks[jobSection][0], o.manual.blocks[goBackSection][namesBlock], o.choice, commands}
+	return names.Replace(strings.Join(lines, "\n"))
 }
 
 func (o *operator) script(title string, n int) string {
-	return o.withFunctions(o.manual.blocks[title][n])
+	return o.inShell(o.manual.blocks[title][n])
 }
+
+func (o *operator) podName(n int) string { return fmt.Sprintf("%s-%d", o.statefulSet, n) }
 
 func (o *operator) run(t *testing.T, title string, n int) string {
 	t.Helper()
@@ -163,35 +172,14 @@ func (o *operator) clearQuota(t *testing.T) {
 func (o *operator) pauseAndResume(t *testing.T) {
 	t.Helper()
 	before := o.voters(t, 3, "", memberList{})
-	o.apply(taskSettings{suspended: true})
+	o.suspend(t, true)
 	o.run(t, pauseSection, 0)
 	require.Empty(t, pods(t, o.ns))
 	assert.NotContains(t, must(t, "kubectl -n %s get cronjobs -o jsonpath='{.items[*].spec.suspend}'", o.ns), "false")
 	o.run(t, pauseSection, 1)
-	o.apply(taskSettings{})
+	o.suspend(t, false)
 	assert.Equal(t, before, o.voters(t, 3, "", memberList{}))
 	o.verify(t)
-}
-
-// goBack restores a snapshot that is not the newest in its location.
-func (o *operator) goBack(t *testing.T, location string) {
-	t.Helper()
-	chosen := o.save(t)
-	o.putMistake(t)
-	o.save(t)
-
-	o.apply(taskSettings{suspended: true})
-	require.Contains(t, o.run(t, goBackSection, 0), chosen)
-	snapshot := location + "/" + chosen
-	o.refusesRestore(t, goBackSection, snapshot, "check_members_name_file")
-	o.apply(taskSettings{suspended: true, snapshot: snapshot})
-	o.restore(t, goBackSection, snapshot)
-	if o.reconnect != nil {
-		_ = o.Close()
-		o.Client = o.reconnect().Client
-	}
-	o.apply(taskSettings{})
-	o.wantNoMistake(t)
 }
 
 func (o *operator) putMistake(t *testing.T) {
@@ -209,48 +197,15 @@ func (o *operator) wantNoMistake(t *testing.T) {
 	assert.Empty(t, got.Kvs)
 }
 
-// restoreScript returns a task's last block, which restores the snapshot.
-func (o *operator) restoreScript(title, snapshot string) string {
-	last := len(o.manual.blocks[title]) - 1
-	return strings.ReplaceAll(o.script(title, last), snapshotPlaceholder, snapshot)
-}
-
-// restore pastes that block, and returns its output.
-func (o *operator) restore(t *testing.T, title, snapshot string) string {
-	t.Helper()
-	out := o.shell.succeeds(t, o.restoreScript(title, snapshot))
-	o.wantNoTerminatingClaim(t)
-	return out
-}
-
-// refusesRestore pastes that block, which must stop at the step and change nothing.
-func (o *operator) refusesRestore(t *testing.T, title, snapshot, step string) {
-	t.Helper()
-	o.shell.refuses(t, o.ns, o.restoreScript(title, snapshot), "FAILED at "+step)
-}
-
 func (o *operator) wantNoTerminatingClaim(t *testing.T) {
 	t.Helper()
 	require.NotContains(t, must(t, "kubectl -n %s get pvc", o.ns), "Terminating")
 }
 
-// chartValues returns the page's values for the step that leads to these settings.
-func (o *operator) chartValues(t *testing.T, s taskSettings) string {
-	t.Helper()
-	switch {
-	case s.snapshot != "":
-		return edit(t, o.manual.value(t, goBackSection, "backup.restore"), snapshotPlaceholder, s.snapshot)
-	case s.suspended:
-		return o.manual.code(t, goBackSection, "backup.suspend=true")
-	default:
-		return o.manual.code(t, goBackSection, "backup.suspend=false")
-	}
-}
-
 // save runs the backup's CronJob, and returns the new snapshot's name.
 func (o *operator) save(t *testing.T) string {
 	t.Helper()
-	return snapshotName(t, o.shell.succeeds(t, o.withFunctions("run_job etcd-backup")))
+	return snapshotName(t, o.shell.succeeds(t, o.inShell("run_job $BACKUP")))
 }
 
 // snapshotName returns the first snapshot that a log names.
@@ -261,18 +216,36 @@ func snapshotName(t *testing.T, log string) string {
 	return name
 }
 
-// suspensionPatch is the page's line that suspends a CronJob, as a patch.
-func (o *operator) suspensionPatch(t *testing.T) string {
+// suspend suspends or resumes the CronJobs.
+func (o *operator) suspend(t *testing.T, suspended bool) {
 	t.Helper()
-	return "apiVersion: batch/v1\nkind: CronJob\nmetadata: {name: etcd-backup}\nspec:\n  " + o.manual.code(t, pauseSection, "suspend:")
+	setting := func(start string) string {
+		return edit(t, o.manual.code(t, pauseSection, start), "true", strconv.FormatBool(suspended))
+	}
+	if o.release == "" {
+		must(t, "kubectl -n %s patch cronjob etcd-backup -p 'spec: {%s}'", o.ns, setting("suspend:"))
+		return
+	}
+	values := setting("backup.suspend")
+	if o.hasDefrag {
+		values += "," + setting("defrag.suspend")
+	}
+	helm(t, o.ns, "upgrade "+o.release+" deploy/helm --reuse-values --no-hooks --set "+values)
 }
 
-// snapshotPatches returns the page's lines for a container that runs etcdinit exec, if a snapshot is named.
-func (o *operator) snapshotPatches(t *testing.T, s taskSettings) []string {
+// upgrade sets values of the chart, and waits for the rollout.
+func (o *operator) upgrade(t *testing.T, values string) {
 	t.Helper()
-	if s.snapshot == "" {
-		return nil
-	}
-	variables := edit(t, o.manual.snippet(t, goBackSection, 0), snapshotPlaceholder, s.snapshot)
-	return []string{podPatch("containers", container("etcd", variables))}
+	helm(t, o.ns, "upgrade "+o.release+" deploy/helm --reuse-values --set "+values)
+	o.awaitAvailable(t)
+}
+
+// awaitAvailable waits until all pods have the newest template, and have been ready for minReadySeconds.
+func (o *operator) awaitAvailable(t *testing.T) {
+	t.Helper()
+	size, err := strconv.Atoi(must(t, "kubectl -n %s get statefulset %s -o jsonpath='{.spec.replicas}'", o.ns, o.statefulSet))
+	require.NoError(t, err)
+	must(t, "kubectl -n %s rollout status statefulset/%s --timeout=470s", o.ns, o.statefulSet)
+	allReady(t, o.ns, size, 5*time.Minute)
+	must(t, "kubectl -n %s wait statefulset/%s --for=jsonpath='{.status.availableReplicas}'=%d --timeout=5m", o.ns, o.statefulSet, size)
 }

@@ -1,0 +1,207 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// These are the positions of the shell blocks in goBackSection.
+const (
+	namesBlock = iota
+	listBlock
+	chooseBlock
+	helmRequestBlock
+	setEnvBlock
+	logBlock
+	restartOthersBlock
+	restartAllBlock
+	successBlock
+	finalSaveBlock
+)
+
+// These are the positions of the shell blocks in lossSection.
+const (
+	lossHelmBlock = iota
+	lossRestartBlock
+	lossSaveBlock
+)
+
+// dataMount is where the chart and the manifests mount a member's volume.
+const dataMount = "/var/lib/etcd"
+
+// goBack restores a snapshot that is not the newest in its location.
+func (o *operator) goBack(t *testing.T, location string) {
+	t.Helper()
+	volumes := claims(t, o.ns)
+	snapshot := location + "/" + o.save(t)
+	o.putMistake(t)
+
+	o.choose(t, snapshot, o.savePresentData(t))
+	o.request(t)
+	o.awaitReadyToRestore(t)
+	o.run(t, goBackSection, restartOthersBlock)
+	o.checkAndSave(t)
+	o.removeRequest(t)
+	o.awaitAvailable(t)
+	if o.reconnect != nil {
+		_ = o.Close()
+		o.Client = o.reconnect().Client
+	}
+	o.wantNoMistake(t)
+	require.Equal(t, volumes, claims(t, o.ns))
+
+	promise := edit(t, o.manual.code(t, forecastSection, "restore from"), "LOCATION", location)
+	forecasts := o.run(t, forecastSection, 0)
+	require.Equal(t, 3, strings.Count(forecasts, promise), forecasts)
+}
+
+func (o *operator) clusterID(t *testing.T) string {
+	t.Helper()
+	list := o.voters(t, len(pods(t, o.ns)), "", memberList{})
+	return fmt.Sprintf("%x", list.Header.ClusterID)
+}
+
+// savePresentData begins step 1. It returns the cluster's ID, which the step must print.
+func (o *operator) savePresentData(t *testing.T) string {
+	t.Helper()
+	o.suspend(t, true)
+	cluster := o.clusterID(t)
+	out := o.run(t, goBackSection, listBlock)
+	t.Log(out)
+	require.Contains(t, out, cluster)
+	return cluster
+}
+
+// tryChoice ends step 1, and returns the result of the snapshot's check. The variables stay set even if that fails.
+func (o *operator) tryChoice(t *testing.T, snapshot, cluster string) (string, error) {
+	t.Helper()
+	block := strings.NewReplacer(snapshotPlaceholder, snapshot, "CLUSTER-ID", cluster).Replace(o.manual.blocks[goBackSection][chooseBlock])
+	o.choice, _, _ = strings.Cut(block, "\n")
+	return o.shell.paste(t, o.inShell(block))
+}
+
+func (o *operator) choose(t *testing.T, snapshot, cluster string) {
+	t.Helper()
+	out, err := o.tryChoice(t, snapshot, cluster)
+	require.NoError(t, err, out)
+}
+
+func (o *operator) request(t *testing.T) {
+	t.Helper()
+	if o.release == "" {
+		o.run(t, goBackSection, setEnvBlock)
+		return
+	}
+	o.run(t, goBackSection, helmRequestBlock)
+}
+
+// awaitLog reads the last pod's log until it has the text.
+func (o *operator) awaitLog(t *testing.T, text string) {
+	t.Helper()
+	eventually(t, 5*time.Minute, o.ns+": the last pod logs "+text, func() error {
+		pause(t, 2*time.Second)
+		out, _ := o.shell.paste(t, o.script(goBackSection, logBlock)) // The command fails while the pod restarts.
+		if !strings.Contains(out, text) {
+			return fmt.Errorf("the log is:\n%s", out)
+		}
+		t.Log(out)
+		return nil
+	})
+}
+
+// awaitReadyToRestore ends step 2. The other members must still serve.
+func (o *operator) awaitReadyToRestore(t *testing.T) {
+	t.Helper()
+	o.awaitLog(t, o.manual.code(t, goBackSection, "ready to restore"))
+	require.True(t, pods(t, o.ns)[o.podName(0)].ready())
+}
+
+// checkAndSave is step 4, up to the removal of the request.
+func (o *operator) checkAndSave(t *testing.T) {
+	t.Helper()
+	t.Log(o.run(t, goBackSection, successBlock))
+	o.run(t, goBackSection, finalSaveBlock)
+	o.awaitAvailable(t)
+}
+
+func (o *operator) removeRequest(t *testing.T) {
+	t.Helper()
+	if o.release == "" {
+		o.run(t, removalSection, 1)
+		o.suspend(t, false)
+	} else {
+		o.run(t, removalSection, 0)
+	}
+	o.wantNoRequest(t)
+}
+
+// wantNoRequest checks that the request is gone, and that the backups run again.
+func (o *operator) wantNoRequest(t *testing.T) {
+	t.Helper()
+	require.NotContains(t, must(t, "kubectl -n %s get statefulset %s -o jsonpath='{.spec}'", o.ns, o.statefulSet), "RESTORE_IN_PLACE")
+	require.Equal(t, "false", must(t, "kubectl -n %s get cronjob %s-backup -o jsonpath='{.spec.suspend}'", o.ns, o.statefulSet))
+}
+
+// giveUp removes the request, and deletes the pods that were waiting.
+func (o *operator) giveUp(t *testing.T) {
+	t.Helper()
+	before := pods(t, o.ns)
+	o.removeRequest(t)
+	for name, p := range pods(t, o.ns) {
+		if !before[name].ready() && p.Metadata.UID == before[name].Metadata.UID {
+			deletePods(t, o.ns, name)
+		}
+	}
+	o.awaitAvailable(t)
+}
+
+// restoreOnEmptyVolumes follows lossSection from step 2 with the chart. The given members have damaged data.
+func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
+	t.Helper()
+	o.run(t, lossSection, lossHelmBlock)
+	o.run(t, lossSection, lossRestartBlock)
+	for _, n := range damaged {
+		zsh.succeeds(t, o.forMember(t, emptyVolumeSection, n))
+	}
+	o.awaitAvailable(t)
+	o.run(t, lossSection, lossSaveBlock)
+	o.upgrade(t, o.manual.value(t, lossSection, "backup.suspend"))
+	o.wantNoRequest(t)
+	o.wantNoTerminatingClaim(t)
+}
+
+// forMember returns a section's only block, for the pod with this number.
+func (o *operator) forMember(t *testing.T, title string, n int) string {
+	t.Helper()
+	return edit(t, o.script(title, 0), ` N=\d`, fmt.Sprint(" N=", n))
+}
+
+// deleteOldData deletes the kept data in a directory of one pod, whose volume is at mount. The pod must keep running.
+func (o *operator) deleteOldData(t *testing.T, n int, mount, dir string) {
+	t.Helper()
+	const kept = "etcdinit-before-rebirth-"
+	onNode := filepath.Join(claimDir(t, o.ns, "data-"+o.podName(n)), strings.TrimPrefix(dir, mount))
+	before := pods(t, o.ns)
+	require.Contains(t, must(t, "ls %s", onNode), kept)
+	others := must(t, "ls --ignore='%s*' %s", kept, onNode)
+	o.shell.succeeds(t, edit(t, o.forMember(t, oldDataSection, n), `DIR=\S+`, "DIR="+dir))
+	require.Equal(t, others, must(t, "ls %s", onNode))
+	untouched(t, o.ns, before, o.podName(n))
+}
+
+// wantOnlyWrittenKeys checks that the cluster has the keys that the client remembers, and no others.
+func (o *operator) wantOnlyWrittenKeys(t *testing.T) {
+	t.Helper()
+	o.verify(t)
+	got, err := o.Get(t.Context(), "", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	require.NoError(t, err)
+	require.Equal(t, int64(len(o.written)), got.Count)
+}
