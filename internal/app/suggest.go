@@ -57,9 +57,8 @@ func (a *app) suggestCommand(given string) []string {
 	switch given {
 	case "restore", "snapshot restore":
 		return []string{
-			`if the members have their disks, use --restore-in-place-snapshot: see "Go back to a snapshot" in docs/backup.md`,
 			"if all disks are empty, start every node with etcdinit exec --restore-snapshot LOCATION -- etcd …",
-			"if the quorum is lost and a member's disk is left, that disk may be newer than the snapshot: see etcdinit rescue --help",
+			`if a disk is left, see "Go back to a snapshot" in docs/backup.md, or keep its newer data with etcdinit rescue`,
 		}
 	case "status", "health", "endpoint", "alarm":
 		return []string{"to check the cluster, run etcdinit members", "to check a snapshot, run etcdinit snapshot status"}

@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -136,4 +138,36 @@ func TestRestoreInPlaceLeavesAQuorumRecoveryAlone(t *testing.T) {
 	err := <-nodes[0].restoreInPlace(t, Request{Snapshot: newest, Cluster: of.ClusterID, RequestedAt: time.Now()}).ended
 	require.ErrorAs(t, err, new(*SkippedError))
 	assert.ErrorContains(t, err, "has committed to a quorum recovery")
+}
+
+func TestQuorumRecoveryLeavesARestoreInPlaceAlone(t *testing.T) {
+	t.Parallel()
+	nodes, inner, newest, of := lostCluster3(t)
+	n := nodes[0]
+	n.bindAgain(t, newest, &seed.Past{ClusterID: of.ClusterID}, rosterOf(t, inner))
+	ended, _ := n.runRecovery(t, of, labTime)
+	exittest.WantRefusal(t, <-ended, exit.Unsafe, "rebirth-unfinished", "an unfinished restore in place")
+	_, err := RunIfNeeded(t.Context(), Options{Node: n.config(t, labTime), OldCluster: of.ClusterID})
+	require.ErrorAs(t, err, new(*SkippedError))
+
+	preview, err := Request{Cluster: of.ClusterID}.Preview(time.Now(), n.config(t, 0).Etcd)
+	require.NoError(t, err)
+	assert.Contains(t, preview, "would finish")
+	_, err = Request{Cluster: 0xc0ffee}.Preview(time.Now(), n.config(t, 0).Etcd)
+	assert.ErrorAs(t, err, new(*SkippedError))
+}
+
+// The log names only this member, as after etcd has purged its older segments.
+func TestDamagedDiskDoesNotRestoreAlone(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 1)[0]
+	plan := n.plan(t)
+	require.NoError(t, plan.Apply(t.Context(), zap.NewNop()))
+	dir := filepath.Join(n.data, "member", "snap")
+	voters := &raftpb.ConfState{Voters: []uint64{uint64(plan.MemberID), 2, 3}}
+	saved := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(9)), Term: new(uint64(2)), ConfState: voters}}
+	require.NoError(t, snap.New(zap.NewNop(), dir).SaveSnap(saved))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "db"), bytes.Repeat([]byte{0xff}, 1<<16), 0o600))
+	err := <-n.restoreInPlace(t, Request{Cluster: plan.ClusterID, RequestedAt: time.Now()}).ended
+	exittest.WantRefusal(t, err, exit.Config, "configuration", "1 of 3 voters")
 }

@@ -39,6 +39,9 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 	case err != nil:
 		return nil, err
 	case state.Rebirth != "":
+		if made := committedOrigin(state); made != nil && isInPlace(made) {
+			return nil, &SkippedError{"this member has committed to a restore in place"}
+		}
 		return Run(ctx, r)
 	case state.Kind == seed.Broken, state.Pending:
 		return nil, &SkippedError{"the data in " + state.DataDir + " is damaged or was never released"}

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -37,11 +38,20 @@ func (q Request) HoldsAt(now time.Time) bool { return q.checkTime(now) == nil }
 // *SkippedError if the request does not apply.
 func (q Request) Preview(now time.Time, etcd *etcdconf.Config) (string, error) {
 	state, err := q.inspect(now, etcd)
+	if exit.IsSeed(err, seed.Busy) { // A running etcd locks its database, but its log can be read.
+		if inLog, logErr := seed.Identify(etcd.DataDir, etcd.WALDir); logErr == nil {
+			state = &seed.State{Kind: seed.Valid, ClusterID: inLog.ClusterID, Self: &seed.Member{ID: inLog.MemberID}}
+			err = q.check(now, state)
+		}
+	}
 	if err != nil {
 		return "", err
 	}
 	if state.Rebirth != "" {
-		return "would finish the restore in place to which this member has committed", nil
+		if made := committedOrigin(state); made != nil {
+			err = q.checkCommit(made)
+		}
+		return "would finish the restore in place to which this member has committed", err
 	}
 	text := fmt.Sprintf("would restore %s in place over cluster %s, once all members have restarted with the request",
 		q.Snapshot.Name, q.Cluster)
@@ -92,6 +102,19 @@ func (q Request) checkDisk(disk *seed.State) error {
 		return &SkippedError{"this member was removed from the cluster"}
 	case disk.Pending, disk.Kind == seed.Valid && disk.Self == nil:
 		return &SkippedError{"this member has not joined the cluster yet"}
+	}
+	return nil
+}
+
+// checkCommit leaves any commit but that of this request to the ordinary start, which refuses it.
+func (q Request) checkCommit(made *seed.Rebirth) error {
+	switch {
+	case made == nil, !isInPlace(made):
+		return &SkippedError{"this member has committed to a quorum recovery"}
+	case made.Of.ClusterID != q.Cluster:
+		return &SkippedError{
+			fmt.Sprintf("it names cluster %s, but this member has committed to a restore over cluster %s", q.Cluster, made.Of.ClusterID),
+		}
 	}
 	return nil
 }

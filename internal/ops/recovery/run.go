@@ -39,6 +39,7 @@ type Options struct {
 	VersionTyped bool
 	CheckSeeding func(context.Context) error
 	Handoff      handoff.Options
+	Report       string
 
 	// The other fields are for a quorum recovery.
 
@@ -66,7 +67,7 @@ func (e *SkippedError) Error() string { return e.Why }
 type dataSource interface {
 	restore.SnapshotSource
 	// adoptCommit refuses the commit of an earlier run if this source cannot continue it.
-	adoptCommit(*seed.Rebirth) error
+	adoptCommit(seeded *seed.State) error
 	// readOldData checks and reads the old data. It is not called if only the renames are left.
 	readOldData(*seed.State) error
 }
@@ -112,7 +113,7 @@ func (r *run) replaceData(ctx context.Context, old *seed.State, source dataSourc
 	}
 	cfg := agent.Config{
 		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, VersionTyped: r.VersionTyped,
-		CheckSeeding: r.CheckSeeding, Handoff: r.Handoff, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
+		CheckSeeding: r.CheckSeeding, Handoff: r.Handoff, Report: r.Report, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
 		Restore: &restore.Config{Source: source, Bump: r.Bump, AgreeOnBump: r.AgreeOnBump, ReadOnly: r.isDryRun()},
 	}
 	cfg.Etcd = &etcd
@@ -125,6 +126,23 @@ func recoveredFrom(s *seed.State) *seed.Rebirth {
 	}
 	return s.Record.Restored.Rebirth
 }
+
+// committedOrigin reads the origin of the seed next to the old data. It is nil if that seed cannot be read,
+// as between two renames.
+func committedOrigin(old *seed.State) *seed.Rebirth {
+	within, wal, err := seed.RebirthDirs(old.DataDir, old.WALDir)
+	if err != nil {
+		return nil
+	}
+	seeded, err := seed.Inspect(within, wal)
+	if err != nil {
+		return nil
+	}
+	return recoveredFrom(seeded)
+}
+
+// isInPlace reports whether a seed is that of a restore in place. A quorum recovery has its data from a member.
+func isInPlace(made *seed.Rebirth) bool { return made.Of.MemberID == 0 }
 
 // resume continues a run that has committed here. If its seed is released, only the renames are left.
 func (r *run) resume(source dataSource, within, wal string) (finished bool, err error) {
@@ -142,7 +160,7 @@ func (r *run) resume(source dataSource, within, wal string) (finished bool, err 
 	}
 	made := recoveredFrom(state)
 	if made != nil {
-		if err := source.adoptCommit(made); err != nil {
+		if err := source.adoptCommit(state); err != nil {
 			return false, err
 		}
 	}

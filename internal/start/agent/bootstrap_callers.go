@@ -58,6 +58,21 @@ func (a *agent) listenForUnlistedEtcd(ctx context.Context) bool {
 	return false
 }
 
+// listenAlone returns the etcds that connect to the only member of a plan.
+func (a *agent) listenAlone(ctx context.Context) []barrier.Caller {
+	if a.onlyDefaultPeerListener() {
+		return nil
+	}
+	b, err := barrier.Open(ctx, a.barrierConfig())
+	if err != nil {
+		a.Log.Info("cannot listen for a running cluster", zap.Error(err))
+		return nil
+	}
+	defer b.Close()
+	callers.Await(ctx, callers.AloneTime(a.plan, a.Discovery.GivenSize()))
+	return b.AllCallers()
+}
+
 // onlyDefaultPeerListener reports whether this node has etcd's default peer listener, to which no other host can connect,
 // and does not expect to join a cluster.
 func (c *Config) onlyDefaultPeerListener() bool {

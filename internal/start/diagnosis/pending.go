@@ -34,7 +34,8 @@ func pendingRefusal(f *Facts, out decision.Outcome) *exit.Error {
 		way.Note = strings.TrimSpace(way.Note + " " + e.Note)
 		return way
 	}
-	if !slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Status != barrier.Unreachable }) {
+	someAnswer := slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Status != barrier.Unreachable })
+	if !someAnswer && !f.restoresInPlace() {
 		hints := append([]string{"start etcd on the nodes where the same command has already succeeded, and this node continues"}, e.Hints...)
 		e.Hints = hints[:min(len(hints), maxHints)]
 	}

@@ -67,7 +67,9 @@ type Peers struct {
 	Facts   *diagnosis.Facts // only for the wording of messages
 	Barrier *barrier.Barrier // nil in a cluster of one
 	// Ask probes the members of another plan once.
-	Ask    func(context.Context, barrier.Plan) (barrier.View, error)
+	Ask func(context.Context, barrier.Plan) (barrier.View, error)
+	// Listen returns the etcds that connect to this node within a moment. It needs a nil Barrier.
+	Listen func(context.Context) []barrier.Caller
 	Warn   func(exit.Message)
 	OnWait func(progress.Wait)
 }

@@ -1,0 +1,71 @@
+package recovery
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.uber.org/zap"
+
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// CheckPlan lets no member be left out, because those that are left out could run the old cluster again.
+func (s *namedSnapshot) CheckPlan(plan *seed.Plan) error {
+	omitted := restore.Omitted(s.started, plan.Members)
+	if len(omitted) == 0 {
+		return s.checkOldQuorum(plan)
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration, Note: nothingChanged,
+		Msg: "a restore in place needs all members, but discovery lacks " + omitted[0].PeerURLs[0],
+		Details: []string{
+			exit.Detail("stored", etcdconf.FormatInitialCluster(s.started)),
+			exit.Detail("discovered", etcdconf.FormatInitialCluster(plan.Members)),
+		},
+		Hints: []string{
+			"if that member is lost for good, start without the request, and remove the member first",
+			"otherwise correct discovery, or set --discovery " + shell.Word(staticSource(s.started)),
+		},
+	}
+}
+
+// checkOldQuorum keeps a damaged disk from leaving out a quorum of the old cluster. It permits fewer
+// members than voters, because some may have been removed since the raft snapshot.
+func (s *namedSnapshot) checkOldQuorum(plan *seed.Plan) error {
+	leftOut := s.oldVoters - len(plan.Members)
+	if leftOut < etcdclient.Quorum(s.oldVoters) {
+		return nil
+	}
+	return &exit.Error{
+		Status: exit.Config, Reason: exit.ReasonConfiguration, Note: nothingChanged,
+		Msg: fmt.Sprintf("a restore in place needs all members, but discovery has %d of %d voters", len(plan.Members), s.oldVoters),
+		Hints: []string{
+			"list all members in --discovery, and correct --size",
+			"if the others were removed from the cluster, move the damaged data aside, so that this disk counts as empty",
+		},
+	}
+}
+
+// votersInRaftSnapshot counts the voters in the newest intact file of etcd's Snapshotter.SaveSnap. It
+// returns 0 if there is none. Snapshotter.Load is not used, because it renames damaged files.
+func votersInRaftSnapshot(dataDir string) int {
+	dir := filepath.Join(dataDir, "member", "snap")
+	entries, _ := os.ReadDir(dir) // The directory may be lost with the database.
+	for _, entry := range slices.Backward(entries) {
+		if filepath.Ext(entry.Name()) != ".snap" || !entry.Type().IsRegular() {
+			continue
+		}
+		if saved, err := snap.Read(zap.NewNop(), filepath.Join(dir, entry.Name())); err == nil {
+			return len(saved.GetMetadata().GetConfState().GetVoters())
+		}
+	}
+	return 0
+}
