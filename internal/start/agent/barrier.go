@@ -20,7 +20,6 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
-	"github.com/etcdinit/etcdinit/internal/start/callers"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/peertls"
 	"github.com/etcdinit/etcdinit/internal/start/restore"
@@ -38,8 +37,6 @@ type peerPort struct {
 	addrAwaited   bool       // a search for listenAddr has failed
 	firstOpenedAt time.Time  // when the first barrier was opened
 	caStamp       string     // identifies the peer CA file that the barrier has read
-	// listening runs from firstOpenedAt on, and is nil before.
-	listening *callers.Stopwatch
 	// listenErr is the error of the last attempt to listen for peers, or nil if that succeeded.
 	listenErr *barrier.ListenError
 }
@@ -50,15 +47,11 @@ func (p *peerPort) markOpen(caStamp string) {
 	p.caStamp = caStamp
 	if p.firstOpenedAt.IsZero() {
 		p.firstOpenedAt = time.Now()
-		p.listening = callers.StartStopwatch()
 	}
 }
 
 // resetAge makes the next barrier count as the first.
-func (p *peerPort) resetAge() {
-	p.firstOpenedAt = time.Time{}
-	p.listening = nil
-}
+func (p *peerPort) resetAge() { p.firstOpenedAt = time.Time{} }
 
 // age is how long this run has answered its peers, or 0 if it has not.
 func (p *peerPort) age() time.Duration {

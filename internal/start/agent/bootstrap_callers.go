@@ -40,7 +40,7 @@ func (a *agent) listenForUnlistedEtcd(ctx context.Context) bool {
 		wait = callers.AloneTime(a.plan, a.Discovery.GivenSize())
 		a.bootstrap.callers.Awaited = true
 	case mayBeStale:
-		wait = callers.ListenTime - a.port.listening.Elapsed()
+		wait = callers.ListenTime - a.port.age()
 	}
 	if !callers.Await(ctx, wait) {
 		return false
