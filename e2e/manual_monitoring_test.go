@@ -1,0 +1,43 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"io"
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+)
+
+// An alert whose metric is missing never fires, and nothing reports that.
+func TestEtcdServesTheMetricsOfTheAlerts(t *testing.T) {
+	t.Parallel()
+	rules, err := os.ReadFile("../deploy/monitoring/etcdinit.rules.yaml")
+	require.NoError(t, err)
+	names := regexp.MustCompile(`\betcd_\w+`).FindAllString(string(rules), -1)
+	require.NotEmpty(t, names)
+	for _, version := range minors(lab.Versions()...) {
+		t.Run(version, func(t *testing.T) {
+			c := newBarrierCluster(t, shape{size: 1, extra: "listen-metrics-urls: http://127.0.0.1:2381\n"})
+			c.boot(version)
+			resp, err := c.hosts[0].HTTP(nil).Get("http://127.0.0.1:2381/metrics")
+			require.NoError(t, err)
+			defer resp.Body.Close()
+			page, err := io.ReadAll(resp.Body)
+			require.NoError(t, err)
+			for _, name := range names {
+				// The rules match these metrics with each other, so they must have no labels of their own.
+				sample := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(page)
+				require.NotNil(t, sample, name)
+				if name != "etcd_server_is_learner" {
+					assert.NotEqual(t, "0", string(sample[1]), name)
+				}
+			}
+		})
+	}
+}
