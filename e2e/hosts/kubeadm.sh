@@ -182,13 +182,6 @@ lost_quorum() {
 	has unsaved
 }
 
-# halt: the first step of going back, and the wait for etcd's end.
-halt() {
-	local n
-	sh_every "$(block "$page" halt)"
-	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
-}
-
 # stop_pods N...: move the manifests out, and wait for etcd's end.
 stop_pods() {
 	local n
@@ -196,28 +189,55 @@ stop_pods() {
 	for n in "$@"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
 }
 
-# after_a_failed_halt: the reader names a missing snapshot, and continues. The cluster and its backups keep running.
-after_a_failed_halt() {
-	put before-the-slip
-	refused_everywhere "$(block "$page" halt | sed 's/snapshot status/& missing.db/')"
-	refused_everywhere "$(block "$page" aside)"
-	sh_every 'test -d /var/lib/etcd/member; systemctl is-active etcdinit-snapshot.timer'
-	has before-the-slip
-}
-
-# unpatched_keeps_its_data N: stock etcd would start empty, so no block may move its data.
+# unpatched_keeps_its_data N: stock etcd would start empty, so the block for a failed upgrade must not move its data.
 unpatched_keeps_its_data() {
-	refused "$1" "$(block "$page" halt)"
 	stop_pods "$1"
-	refused "$1" "$(block "$page" aside)"
 	refused "$1" "$(block "$page" failed-upgrade)"
 	sh_on "$1" 'test -d /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	healthy
 }
 
-# go_back_from_s3: the page's test of the restore, with a mark, S3 and encryption. It first lacks the key, and is undone.
+# await_restore: every node logs that it has restored the chosen snapshot.
+await_restore() {
+	local n
+	for n in "${machines[@]}"; do
+		until_ok 180 "the restore on machine $n" shows "$n" progress "restored $snapshot.keep"
+		saw 'in place, as the new cluster'
+	done
+}
+
+# go_back_without_quorum: the first node has an empty disk and lists only itself, and the second has a damaged database.
+go_back_without_quorum() {
+	local n request removal first=${machines[0]} second=${machines[1]}
+	save before-the-outage
+	choose_snapshot
+	refused "$first" "$(backup_commands aside)"
+	stop_pods "$first" "$second"
+	sh_on "$first" "$(backup_commands aside)"
+	sh_on "$second" 'truncate -s 8192 /var/lib/etcd/member/snap/db'
+	for n in "$first" "$second"; do sh_on "$n" 'mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'; done
+
+	request=$(filled "$(commands request)")
+	for n in "$first" "$second"; do
+		sh_on "$n" "$(commands dry-run | grep ^members=); $(with_argument 'ETCDINIT_DISCOVERY="$members"' "$request")"
+	done
+	sh_on "${machines[2]}" "$request"
+	await_restore
+	went_back before-the-outage
+	removal=$(with_argument ETCDINIT_DISCOVERY- "$(commands remove-request)")
+	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$removal"; done
+	sh_every '! grep -E "IN_PLACE|DISCOVERY" /etc/kubernetes/manifests/etcd.yaml'
+}
+
+# with_argument ARGUMENT COMMANDS: the commands with one more argument for kubectl, which the page must name.
+with_argument() {
+	grep -qF "\`$1\`" "$page" || fail "$page lacks $1"
+	echo "${2/>etcd.new/$1 >etcd.new}"
+}
+
+# go_back_from_s3: the page's test of the restore, with a mark, S3 and encryption. The reader gives up once.
 go_back_from_s3() {
-	local n id setting
+	local n setting request first=${machines[0]}
 	s3_with_encryption
 	for setting in ETCDINIT_REQUIRE_MARK AWS_SHARED_CREDENTIALS_FILE ETCDINIT_AGE_IDENTITY_FILE; do
 		setting=$(grep -oE -- "- \{name: $setting, [^}]*\}" "$page")
@@ -226,31 +246,31 @@ go_back_from_s3() {
 	sh_every "touch /var/lib/etcd/.etcd-volume
 sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|/var/backups/etcd/snapshots/|\"$bucket\"|' /etc/kubernetes/patches/etcd-settings*"
 	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$(block "$page" settings)"; done
-	put after-the-snapshot
-	id=$(cluster_id "$n")
+	choose_snapshot
+	request=$(filled "$(commands request)")
+	refused_everywhere "${request/.keep/.mistyped}"
 
-	after_a_failed_halt
-	halt
-	refused_everywhere "$(block "$page" halt)"
-	sh_every 'mv /etc/etcd/backup-key.txt /srv/'
-	sh_every "$(block "$page" aside)"
-	until_ok 120 "the missing key" on_any log backup-key.txt
-	stop_pods "${machines[@]}"
-	sh_every 'mv -T /var/lib/etcd-before-restore-*/member /var/lib/etcd/member; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
-	healthy
-	has after-the-snapshot
-	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
+	sh_on "${machines[1]}" "$request"
+	until_ok 180 "the check of the snapshot" shows "${machines[1]}" progress "ready to restore $snapshot.keep"
+	rewritten "${machines[1]}" sh_on "${machines[1]}" "$(commands remove-request)"
+	has discarded
 
-	sh_every 'mv /srv/backup-key.txt /etc/etcd/'
-	halt
-	sh_every "$(block "$page" aside)"
-	healthy
-	has only-in-s3
-	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
+	sh_on "$first" "$request"
+	until_ok 180 "the check of the snapshot" shows "$first" progress "ready to restore $snapshot.keep"
+	for n in "${machines[@]:1}"; do sh_on "$n" "$request"; done
+	await_restore
+	went_back only-in-s3
 
 	put after-the-restore
-	refused_everywhere "$(block "$page" aside)"
-	sh_every 'test -d /var/lib/etcd/member; test -e /var/lib/etcd/.etcd-volume'
+	rewritten "$first" sh_on "$first" "$request"
+	until_ok 30 "the warning of the old ID" shows "$first" progress 'is ignored'
+	for n in "${machines[@]}"; do
+		rewritten "$n" sh_on "$n" "$(commands remove-request)"
+		until_ok 30 "the forecast of machine $n" shows "$n" forecast "restore from $bucket"
+	done
+	# kubectl prints nothing if nothing changes, which must not empty the manifest.
+	on "$first" bash -c "$(commands remove-request)" || true
+	has_prefix "$first"
 	has after-the-restore
 }
 
@@ -325,8 +345,10 @@ with_kubeadm() {
 	step "$page: kubeadm has applied the patch, and the cluster is restored with lists of one"
 	lost_quorum
 	step "$page: recovered from one disk, with the etcd of the image"
+	go_back_without_quorum
+	step "$page: gone back with an empty first node and a damaged database"
 	go_back_from_s3
-	step "$page: restored from an encrypted snapshot in S3, after a failed attempt was undone"
+	step "$page: gone back to an encrypted snapshot in S3, after giving up once"
 	late_volume
 	step "$page: the pods have started on data volumes that were mounted late"
 }

@@ -43,6 +43,8 @@ ran=$dir/ran
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
 bucket='' endpoint='' # its location in S3, and the server
+s3_id=hosts s3_secret=secret-of-the-hosts
+snapshot='' old_cluster='' # choose_snapshot sets them
 
 # sh_on N COMMANDS: run commands on a machine. Their output is in $dir/last, and is shown if they fail.
 sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }
@@ -169,19 +171,21 @@ forecast() {
 	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
 }
 
+# s3_request ARGUMENT...: curl with the keys of the lab's S3 server.
+s3_request() { ip netns exec "$lab-53" curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u $s3_id:$s3_secret "$@"; }
+
 # s3_with_encryption: start an S3 server, and let all machines save encrypted snapshots to it, as backup.md says.
 s3_with_encryption() {
-	local n id=hosts secret=secret-of-the-hosts
+	local n
 	bucket=s3://backups/$kind endpoint=http://192.0.2.53:8333
 	if [ ${#servers[@]} = 0 ]; then
-		ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$id AWS_SECRET_ACCESS_KEY=$secret \
+		ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$s3_id AWS_SECRET_ACCESS_KEY=$s3_secret \
 			tools/pinned/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
 		servers+=($!)
-		until_ok 90 "the bucket" ip netns exec "$lab-53" curl -fsS --noproxy '*' -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
-			-u $id:$secret $endpoint/backups
+		until_ok 90 "the bucket" s3_request -X PUT $endpoint/backups
 	fi
 	for n in "${machines[@]}"; do
-		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup-reference.md | sed "s/KEY-ID/$id/; s/SECRET/$secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
+		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup-reference.md | sed "s/KEY-ID/$s3_id/; s/SECRET/$s3_secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
 	done
 	cp "$(command -v age-keygen)" "$dir/${machines[0]}/tree/usr/bin/"
 	sh_on "${machines[0]}" "$(block docs/backup.md key)"
@@ -193,6 +197,50 @@ s3_with_encryption() {
 	sh_on "${machines[0]}" 'etcdinit snapshot status'
 	saw "$bucket/"
 	saw .age
+}
+
+# choose_snapshot: step 1 of going back, for the newest snapshot. It sets $snapshot and $old_cluster.
+choose_snapshot() {
+	local choose first=${machines[0]}
+	sh_on "$first" "$(commands check)"
+	old_cluster=$(sed -n 's/^cluster \([0-9a-f]*\),.*/\1/p' "$dir/last")
+	sh_on "$first" 'etcdinit snapshot status'
+	snapshot=$(awk '$1 == "snapshot" { print $2 }' "$dir/last")
+	put discarded
+	sh_on "$first" "$(backup_commands save)"
+	if [[ $snapshot == s3://* ]]; then
+		s3_request -X PUT -H "x-amz-copy-source: /${snapshot#s3://}" "$endpoint/${snapshot#s3://}.keep" >/dev/null
+		s3_request -X DELETE "$endpoint/${snapshot#s3://}"
+	fi
+	choose=$(backup_commands choose)
+	sh_on "$first" "$(filled "$choose")"
+}
+
+# backup_commands BLOCK: the commands of backup.md, with kubeadm's user and data directory on that kind.
+backup_commands() {
+	local edits=''
+	[ "$kind" != kubeadm ] || edits='s|runuser -u etcd -- ||; s|/var/lib/etcd/default|/var/lib/etcd|'
+	block docs/backup.md "$1" | sed "$edits"
+}
+
+# filled COMMANDS: the commands with the chosen snapshot and the old cluster's ID.
+filled() {
+	ran "$1"
+	sed "s|/var/backups/etcd/snapshots/NAME|$snapshot|; s|CLUSTER-ID|$old_cluster|" <<<"$1"
+}
+
+# went_back KEY: a new cluster serves this key, and not the write after the snapshot. It saves, and the old data is deleted.
+went_back() {
+	local n
+	healthy
+	! grep "^cluster $old_cluster," "$dir/last" || fail "the restored cluster has the old ID"
+	has "$1"
+	[ -z "$(ctl "${machines[0]}" get discarded)" ] || fail "the discarded write is back"
+	sh_on "${machines[0]}" "$(backup_commands save)"
+	for n in "${machines[@]}"; do
+		until_ok 60 "the deletion of the old data" on "$n" sh -ec "$(backup_commands delete-old)"
+		[ "$(on "$n" find /var/lib/etcd -name db | wc -l)" = 1 ] || fail "machine $n does not have exactly one database"
+	done
 }
 
 step "build"

@@ -59,6 +59,7 @@ with_debian() {
 	adopt /etc/default/etcd 100s # longer than systemd's default limit for a start
 	outdated_list
 	go_back
+	give_up_with_oneshot
 }
 
 # outdated_list: the page's command shows the warning and its fix, until the list is corrected.
@@ -73,35 +74,54 @@ outdated_list() {
 	step "$kind: an outdated list is reported"
 }
 
-# move_aside: the first two steps of going back to the newest snapshot in S3.
-move_aside() {
-	sh_every "$(block docs/backup.md choose | sed "s|^SNAPSHOT=.*|SNAPSHOT=$bucket|")"
-	sh_every "$(block docs/backup.md aside)"
+# request_and_wait N UNIT: step 2 of going back. systemd must show that the member is ready.
+request_and_wait() {
+	local ready="ready to restore $snapshot.keep over cluster $old_cluster: restart the other members"
+	sh_on "$1" "$(filled "$(backup_commands request)")"
+	until_ok 60 "the check of the snapshot" on "$1" sh -c "systemctl status $2 | grep 'Status: .*$ready'"
 }
 
-# go_back: backup.md's test of the restore, from S3 with encryption. It first loses the key, and is undone.
+# go_back: backup.md's steps, from S3 with encryption. The key is missing at first, and the reader then gives up once.
 go_back() {
-	local id n=${machines[0]}
+	local n request first=${machines[0]}
 	s3_with_encryption
-	put unsaved
-	id=$(cluster_id "$n")
-	move_aside
-	sh_every 'mv /etc/etcd/backup-key.txt /srv/; systemctl start --no-block etcd'
-	until_ok 60 "the missing key" on_any log backup-key.txt
-	refused_everywhere "$(block docs/backup.md resume)"
-	sh_every 'systemctl stop etcd; cd /var/lib/etcd/default; mv member.before-restore-*/* .'
-	sh_every 'mv /srv/backup-key.txt /etc/etcd/; systemctl start etcd'
-	sh_every "$(block docs/backup.md resume)"
-	healthy
-	has unsaved
-	[ "$(cluster_id "$n")" = "$id" ] || fail "the old cluster is not back"
+	choose_snapshot
+	request=$(filled "$(backup_commands request)")
+	sh_every 'mv /etc/etcd/backup-key.txt /srv/'
+	refused_everywhere "$request"
+	sh_every 'mv /srv/backup-key.txt /etc/etcd/'
 
-	move_aside
-	sh_every 'systemctl start etcd'
+	request_and_wait "$first" etcd
+	sh_on "$first" "$(backup_commands give-up)"
 	healthy
-	has only-in-s3
-	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
-	step "$kind: restored from an encrypted snapshot in S3, after a failed attempt was undone"
+	has discarded
+
+	request_and_wait "$first" etcd
+	for n in "${machines[@]:1}"; do sh_on "$n" "$request"; done
+	until_ok 120 "the restore" every sh -ec "$(backup_commands restored)"
+	went_back only-in-s3
+	sh_every "$(backup_commands remove-request)"
+	step "$kind: gone back to an encrypted snapshot in S3, after giving up once"
+}
+
+# give_up_with_oneshot: a restart of etcd alone would leave the separate etcdinit.service waiting.
+give_up_with_oneshot() {
+	local n peers='' first=${machines[0]}
+	for n in "${machines[@]}"; do peers+="&peer=host-$n=https://192.0.2.$n:2380"; done
+	install -D -m 0644 /dev/stdin "$dir/$first/tree/etc/systemd/system/etcdinit.service.d/debian.conf" <<-END
+		[Service]
+		EnvironmentFile=/etc/default/etcd
+		ExecStart=
+		ExecStart=/usr/bin/etcdinit init --name %H --data-dir /var/lib/etcd/default --discovery static:?${peers#&} \\
+		  --config-out /run/etcdinit/etcd.yaml \$DAEMON_ARGS
+	END
+	sh_on "$first" "$(block deploy/systemd/README.md oneshot)"
+	choose_snapshot
+	request_and_wait "$first" etcdinit
+	sh_on "$first" "$(backup_commands give-up)"
+	healthy
+	has discarded
+	step "$kind: given up with a separate etcdinit.service"
 }
 
 with_kubespray() {
