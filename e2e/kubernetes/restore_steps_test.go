@@ -75,7 +75,6 @@ func (o *operator) savePresentData(t *testing.T) string {
 	o.suspend(t, true)
 	cluster := o.clusterID(t)
 	out := o.run(t, goBackSection, listBlock)
-	t.Log(out)
 	require.Contains(t, out, cluster)
 	return cluster
 }
