@@ -91,6 +91,7 @@ func TestManualRareTasks(t *testing.T) {
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
 		followManual(t, existingClusterSetup, []manualTask{
 			{"go back without a quorum", (*admin).goBackWithoutQuorum},
+			{"give up after a commit", (*admin).replaceCommittedMember},
 			{"move to DNS", (*admin).moveToDNS},
 			{"total loss with DNS", (*admin).restoreAutomatically},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
