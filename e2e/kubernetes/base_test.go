@@ -244,7 +244,7 @@ func TestBase(t *testing.T) {
 		operations.elsewhere(backupSection, 0)   // TestOwnChart
 		readme.elsewhere(peerPortSection, 0)     // TestTLS
 		tasks := map[string]int{
-			pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, forecastSection: 1, // TestProductionTasks
+			pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, forecastSection: 2, // TestProductionTasks
 			goBackSection: finalSaveBlock + 1, removalSection: 2, oldDataSection: 1, // TestGoBackWithSlips, TestDrillKustomizeVolume
 			lossSection: 3, emptyVolumeSection: 1, // TestRestoreWithoutQuorum
 		}

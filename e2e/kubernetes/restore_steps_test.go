@@ -5,10 +5,12 @@ package kubernetes
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -57,10 +59,18 @@ func (o *operator) goBack(t *testing.T, location string) {
 	}
 	o.wantNoMistake(t)
 	require.Equal(t, volumes, claims(t, o.ns))
+	o.wantAutomaticRestore(t, location)
+}
 
-	promise := edit(t, o.manual.code(t, forecastSection, "restore from"), "LOCATION", location)
+// wantAutomaticRestore follows forecastSection for three members.
+func (o *operator) wantAutomaticRestore(t *testing.T, location string) {
+	t.Helper()
+	promise := edit(t, o.manual.code(t, forecastSection, "restore from"), "LOCATION", location+"/? with 3 members")
+	lateRecord := o.manual.code(t, forecastSection, "not known")
+	expected := regexp.MustCompile("if all disks are lost: (" + promise + "|" + lateRecord + ")")
 	forecasts := o.run(t, forecastSection, 0)
-	require.Equal(t, 3, strings.Count(forecasts, promise), forecasts)
+	assert.Len(t, expected.FindAllString(forecasts, -1), 3, forecasts)
+	assert.Regexp(t, "="+location+"/?\n", o.run(t, forecastSection, 1))
 }
 
 func (o *operator) clusterID(t *testing.T) string {
@@ -111,7 +121,6 @@ func (o *operator) awaitLog(t *testing.T, text string) {
 		if !strings.Contains(out, text) {
 			return fmt.Errorf("the log is:\n%s", out)
 		}
-		t.Log(out)
 		return nil
 	})
 }
@@ -126,7 +135,7 @@ func (o *operator) awaitReadyToRestore(t *testing.T) {
 // checkAndSave is step 4, up to the removal of the request.
 func (o *operator) checkAndSave(t *testing.T) {
 	t.Helper()
-	t.Log(o.run(t, goBackSection, successBlock))
+	o.run(t, goBackSection, successBlock)
 	o.run(t, goBackSection, finalSaveBlock)
 	o.awaitAvailable(t)
 }

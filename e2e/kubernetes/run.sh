@@ -51,7 +51,7 @@ for minor in 3.5 3.6; do
 done
 # For the temporary container that deletes old data.
 "$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/operations-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
-	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm link:sh=/bin/sleep
+	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm
 
 cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
