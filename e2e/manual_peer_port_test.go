@@ -191,7 +191,9 @@ func render(t *testing.T, tool string, args ...string) (config string, dnsNames 
 			Spec struct{ DNSNames []string }
 		}
 		require.NoError(t, yaml.Unmarshal([]byte(document), &object))
-		config += object.Data["etcd.yaml"]
+		if text, found := object.Data["etcd.yaml"]; found {
+			config = text
+		}
 		dnsNames = append(dnsNames, object.Spec.DNSNames...)
 	}
 	return config, dnsNames
