@@ -70,6 +70,13 @@ func TestGoBackWithSlips(t *testing.T) {
 		o.request(t)
 		o.awaitReadyToRestore(t)
 		zsh.refuses(t, o.ns, o.forMember(t, oldDataSection, 2), failureWord)
+
+		t.Log("Until the last pod restarts, its log is about the previous request.")
+		const strategy = "upgrade prod deploy/helm --reuse-values --set updateStrategy.type="
+		helm(t, o.ns, strategy+"OnDelete,restoreInPlace.snapshot="+snapshot+"x")
+		must(t, "while kubectl -n %s get statefulset prod-etcd -o yaml | grep updatedReplicas; do sleep 1; done", o.ns)
+		refusesRestart()
+		helm(t, o.ns, strategy+"RollingUpdate,restoreInPlace.snapshot="+snapshot)
 		o.giveUp(t)
 	})
 
