@@ -64,9 +64,9 @@ func (s shell) refuses(t *testing.T, ns, commands, message string) {
 	}
 }
 
-// claims describes the named claims, or all. The text changes if one is replaced or becomes Terminating.
-func claims(t *testing.T, ns string, names ...string) string {
+// claims describes a namespace's claims. The text changes if one is replaced or becomes Terminating.
+func claims(t *testing.T, ns string) string {
 	t.Helper()
 	const columns = "NAME:.metadata.name,UID:.metadata.uid,DELETED:.metadata.deletionTimestamp"
-	return must(t, "kubectl -n %s get pvc %s -o custom-columns=%s", ns, strings.Join(names, " "), columns)
+	return must(t, "kubectl -n %s get pvc -o custom-columns=%s", ns, columns)
 }
