@@ -180,6 +180,7 @@ func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
 		zsh.succeeds(t, o.forMember(t, emptyVolumeSection, n))
 	}
 	o.awaitAvailable(t)
+	require.Contains(t, logs(t, o.ns, o.podName(0)), o.manual.code(t, lossSection, "the cluster starts"))
 	o.run(t, lossSection, lossSaveBlock)
 	o.upgrade(t, o.manual.value(t, lossSection, "backup.suspend"))
 	o.wantNoRequest(t)
@@ -189,7 +190,7 @@ func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
 // forMember returns a section's only block, for the pod with this number.
 func (o *operator) forMember(t *testing.T, title string, n int) string {
 	t.Helper()
-	return edit(t, o.script(title, 0), ` N=\d`, fmt.Sprint(" N=", n))
+	return edit(t, o.script(title, 0), ` N=NUMBER`, fmt.Sprint(" N=", n))
 }
 
 // deleteOldData deletes the kept data in a directory of one pod, whose volume is at mount. The pod must keep running.

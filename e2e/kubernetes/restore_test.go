@@ -87,6 +87,7 @@ func TestGoBackWithSlips(t *testing.T) {
 	o.save(t)
 	o.run(t, goBackSection, restartOthersBlock)
 	o.checkAndSave(t)
+	refusesRestart()
 	o.written = inSnapshot
 	o.wantOnlyWrittenKeys(t)
 
