@@ -152,14 +152,16 @@ rewritten() {
 
 # all_disks KEY: the cluster comes back from its newest snapshot, once the location is there.
 all_disks() {
-	local id
+	local n id newest
 	save "$1"
+	newest=$(basename -a "$dir"/shared/snapshots/etcd-* | tail -n 1)
 	id=$(cluster_id "${machines[0]}")
 	mv "$dir/shared/snapshots" "$dir/shared/away"
 	lose_disks "${machines[@]}"
 	until_ok 120 "a wait for the location" on_any log 'snapshots/ does not exist'
 	mv "$dir/shared/away" "$dir/shared/snapshots"
 	healthy
+	for n in "${machines[@]}"; do until_ok 30 "the snapshot's name in the log of machine $n" shows "$n" restored-file "$newest"; done
 	has "$1"
 	[ "$(cluster_id "${machines[0]}")" != "$id" ] || fail "the restored cluster has the old ID"
 }

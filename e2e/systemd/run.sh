@@ -236,6 +236,7 @@ disaster() {
 		on "$n" sh -ec "$(block $backup restore | sed "s|$location/|$file|")"
 	done
 	set_up start $backup >/dev/null
+	until_ok 30 "the snapshot's name in the logs" every sh -ec "$(block $backup restored-file) | grep -F $file"
 	healthy "$1"
 	on "${machines[1]}" timeout 10 "${etcdctl[@]}" watch "$1" --rev="$revision" >"$dir/last" 2>&1 || true
 	grep -q 'has been compacted' "$dir/last" || { cat "$dir/last" >&2; fail "a watch of the old cluster goes on"; }
