@@ -69,6 +69,7 @@ func TestManualRareTasks(t *testing.T) {
 			{"new CA", (*admin).changeCA},
 			{"lost password", (*admin).resetLostPassword},
 			{"new machine", (*admin).replaceMachine},
+			{"go back with a new machine", (*admin).goBackWithNewMachine},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
 		})
 	})
@@ -80,6 +81,7 @@ func TestManualRareTasks(t *testing.T) {
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
 			{"disk snapshot", (*admin).goBackToDiskSnapshot},
+			{"undo from the old data", (*admin).undoFromOldData},
 			{"authentication", (*admin).turnOnAuthentication},
 			{"restore", (*admin).restoreByHand},
 			{"move the data", (*admin).moveData},
