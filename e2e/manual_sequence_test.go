@@ -101,6 +101,15 @@ func TestManualRareTasks(t *testing.T) {
 	})
 }
 
+func TestManualRecoveryOnOneMachine(t *testing.T) {
+	t.Parallel()
+	for _, setup := range []hostSetup{quickStartSetup, existingClusterSetup} {
+		t.Run(setup.name, func(t *testing.T) {
+			followManual(t, setup, []manualTask{{"recover", (*admin).recoverOnOneMachine}})
+		})
+	}
+}
+
 // followManual sets up a cluster, and runs the tasks until one fails. After each task, all members
 // must survive a restart, and have the keys from before it.
 func followManual(t *testing.T, setup hostSetup, tasks []manualTask) {

@@ -175,10 +175,12 @@ lost_quorum() {
 	for n in "${machines[@]:1}"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete'; done
 	dry_run=$(block "$page" dry-run)
 	sh_every "$dry_run"
+	saw 'no data'
 	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || fail "the dry run names no cluster"
 	ran "$(block "$page" rebirth)"
 	# The page runs this in the shell of the dry run, which has its variables.
 	sh_every "$(grep -v '^etcdinit ' <<<"$dry_run"; block "$page" rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")"
+	saw 'now start etcd here'
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
