@@ -175,12 +175,12 @@ lost_quorum() {
 	for n in "${machines[@]:1}"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete'; done
 	dry_run=$(block "$page" dry-run)
 	sh_every "$dry_run"
-	saw 'no data'
+	saw_as_on_page 'no data'
 	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || fail "the dry run names no cluster"
 	ran "$(block "$page" rebirth)"
 	# The page runs this in the shell of the dry run, which has its variables.
 	sh_every "$(grep -v '^etcdinit ' <<<"$dry_run"; block "$page" rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")"
-	saw 'now start etcd here'
+	saw_as_on_page 'now start etcd here'
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
@@ -206,7 +206,7 @@ await_restore() {
 	local n
 	for n in "${machines[@]}"; do
 		until_ok 180 "the restore on machine $n" shows "$n" progress "restored $snapshot.keep"
-		saw 'in place, as the new cluster'
+		saw_as_on_page 'in place, as the new cluster'
 	done
 }
 
@@ -235,7 +235,7 @@ go_back_without_quorum() {
 
 # with_argument ARGUMENT COMMANDS: the commands with one more argument for kubectl, which the page must name.
 with_argument() {
-	grep -qF "\`$1\`" "$page" || fail "$page lacks $1"
+	on_page "$1"
 	echo "${2/>etcd.new/$1 >etcd.new}"
 }
 
@@ -261,6 +261,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 
 	sh_on "$first" "$request"
 	until_ok 180 "the check of the snapshot" shows "$first" progress "ready to restore $snapshot.keep"
+	saw_as_on_page 'ready to restore'
 	for n in "${machines[@]:1}"; do sh_on "$n" "$request"; done
 	await_restore
 	went_back only-in-s3

@@ -67,6 +67,15 @@ refused_everywhere() {
 # saw TEXT: the last commands have printed it.
 saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 
+# on_page TEXT: the current kind's page has it as inline code.
+on_page() { grep -qF -- "\`$1\`" "$page" || fail "$page lacks $1"; }
+
+# saw_as_on_page TEXT: the last commands have printed what the page tells the reader to look for.
+saw_as_on_page() {
+	on_page "$1"
+	saw "$1"
+}
+
 # commands BLOCK: the commands of the current kind's page.
 commands() { block "$page" "$1"; }
 
