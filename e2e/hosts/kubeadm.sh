@@ -261,7 +261,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 
 	sh_on "$first" "$request"
 	until_ok 180 "the check of the snapshot" shows "$first" progress "ready to restore $snapshot.keep"
-	saw_as_on_page 'ready to restore'
+	on_page 'ready to restore'
 	for n in "${machines[@]:1}"; do sh_on "$n" "$request"; done
 	await_restore
 	went_back only-in-s3
