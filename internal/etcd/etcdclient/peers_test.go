@@ -22,8 +22,11 @@ etcd_network_client_grpc_received_bytes_total 115
 etcd_network_peer_received_bytes_total{From="0"} 30
 etcd_network_peer_received_bytes_total{From="91bc3c398fb3c146"} 1.0386e+07
 etcd_network_peer_received_bytes_total{From="fd422379fda50e48"} 540
+etcd_server_id{server_id="8e9e05c52164694d"} 1
 ` + head)
-	want := map[types.ID]Contact{0x91bc3c398fb3c146: {Connected: true, Received: 10386000}, 0xfd422379fda50e48: {Received: 540}}
+	want := map[types.ID]Contact{
+		0x8e9e05c52164694d: {Self: true}, 0x91bc3c398fb3c146: {Connected: true, Received: 10386000}, 0xfd422379fda50e48: {Received: 540},
+	}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}

@@ -1,11 +1,18 @@
 package join
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 )
 
 func TestEndpointsOfBareName(t *testing.T) {
@@ -48,5 +55,48 @@ func TestIsRecent(t *testing.T) {
 		if got := isRecent(barrier.Caller{At: time.Minute, Interval: tt.interval}, time.Minute+tt.age); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
+	}
+}
+
+// routedCluster serves the metrics of the member that an endpoint leads to. Each member has received as
+// many bytes as its ID.
+type routedCluster struct {
+	*clustertest.Fake
+	routes map[string]types.ID
+}
+
+func (c routedCluster) Peers(_ context.Context, endpoint string) (map[types.ID]etcdclient.Contact, error) {
+	id, reachable := c.routes[endpoint]
+	if !reachable {
+		return nil, errors.New("no metrics")
+	}
+	page := map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Received: uint64(id)}}
+	page[id] = etcdclient.Contact{Self: true}
+	return page, nil
+}
+
+func TestMetricsCountForTheVoterThatTheyName(t *testing.T) {
+	const shared, urlOfA, urlOfB = "http://192.0.2.100:2379", "http://a:2379", "http://b:2379"
+	both := map[types.ID]etcdclient.Contact{1: {Received: 1}, 2: {Received: 2}}
+	onlyB := map[types.ID]etcdclient.Contact{2: {Received: 2}}
+	for name, tt := range map[string]struct {
+		routes map[string]types.ID
+		want   map[types.ID]etcdclient.Contact
+	}{
+		"the shared URL leads to another voter":   {map[string]types.ID{shared: 2, urlOfA: 1, urlOfB: 2}, both},
+		"the shared URL leads to the lost member": {map[string]types.ID{shared: clustertest.LearnerID, urlOfA: 1, urlOfB: 2}, both},
+		"the shared URL leads to another cluster": {map[string]types.ID{shared: 9, urlOfB: 2}, onlyB},
+		"a voter's own URL fails":                 {map[string]types.ID{shared: 2, urlOfB: 2}, onlyB},
+		"only the shared URL is reachable":        {map[string]types.ID{shared: 2}, onlyB},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, f := lostVoter(t)
+			f.Listed.Members[0].ClientURLs = []string{shared, urlOfA}
+			a.in.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) {
+				return routedCluster{f, tt.routes}, nil
+			}
+			a.poll(t)
+			assert.Equal(t, tt.want, a.askContacts(t.Context(), clustertest.LearnerID))
+		})
 	}
 }
