@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
+	"google.golang.org/grpc"
 )
 
 // With TLS, etcd serves gRPC through net/http. Each handler ends a request as a server may while it stops.
@@ -41,4 +42,20 @@ func TestCutOffRequestIsRetried(t *testing.T) {
 			assert.Equal(t, Unreachable, ReasonOf(err), err.Error())
 		})
 	}
+}
+
+func TestLoginDuringAHandoverIsRetried(t *testing.T) {
+	t.Parallel()
+	drop := func(any, grpc.ServerStream) error { return raft.ErrProposalDropped }
+	server := grpc.NewServer(grpc.UnknownServiceHandler(drop))
+	listener := listenAt(t, "127.0.0.1:0")
+	go server.Serve(listener)
+	defer server.Stop()
+
+	_, err := Open([]string{"http://" + listener.Addr().String()}, Access{User: Root, Password: "secret"})
+
+	var failed *Error
+	require.ErrorAs(t, err, &failed)
+	require.ErrorContains(t, err, raft.ErrProposalDropped.Error())
+	assert.True(t, failed.Retryable())
 }
