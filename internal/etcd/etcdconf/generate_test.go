@@ -88,7 +88,7 @@ func (g generator) file(values map[string]string) string {
 		k, value := known[flagName], values[flagName]
 		var spelled string
 		switch k.kind {
-		case boolean, integer, unsigned, short, section, anything:
+		case boolean, integer, unsigned, unsigned32, section, anything:
 			spelled = value
 		case list:
 			spelled = "[" + strings.Join(strings.Split(value, ","), ", ") + "]"

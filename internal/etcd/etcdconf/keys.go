@@ -19,16 +19,16 @@ import (
 type kind int
 
 const (
-	text     kind = iota
-	boolean       // a Go flag without a value means true
-	integer       // a whole number; it has 64 bits in the file
-	unsigned      // a whole number that is not negative
-	short         // a 32-bit number that is not negative
-	duration      // "5m" as a flag, nanoseconds in the file
-	list          // comma separated as a flag, a sequence in the file
-	urls          // comma separated in both
-	section       // has other keys; only in the file
-	anything      // taken as it is
+	text       kind = iota
+	boolean         // a Go flag without a value means true
+	integer         // a whole number; it has 64 bits in the file
+	unsigned        // a whole number that is not negative
+	unsigned32      // a 32-bit number that is not negative
+	duration        // "5m" as a flag, nanoseconds in the file
+	list            // comma separated as a flag, a sequence in the file
+	urls            // comma separated in both
+	section         // has other keys; only in the file
+	anything        // taken as it is
 )
 
 // key is one of etcd's settings: its flag, and its path in the file.
@@ -85,7 +85,7 @@ var fileKeys = sync.OnceValue(func() map[string]key { //nolint:gochecknoglobals 
 
 func parseKeys() map[string]key {
 	kinds := map[string]kind{
-		"text": text, "bool": boolean, "int": integer, "uint": unsigned, "uint32": short, "duration": duration, "list": list,
+		"text": text, "bool": boolean, "int": integer, "uint": unsigned, "uint32": unsigned32, "duration": duration, "list": list,
 		"urls": urls, "section": section, "any": anything,
 	}
 	all := make(map[string]key, strings.Count(keyTable, "\n"))
@@ -266,7 +266,7 @@ func (k key) canonical(value string) (string, error) {
 			return "", invalidf("%q is neither true nor false", value)
 		}
 		return strconv.FormatBool(b), nil
-	case unsigned, short:
+	case unsigned, unsigned32:
 		n, err := strconv.ParseUint(value, 0, 64)
 		if err != nil {
 			return "", invalidf("%q is not a whole number", value)
@@ -303,7 +303,7 @@ func (k key) checkValue(value string) error {
 		_, err := k.canonical(value)
 		return err
 	}
-	if slices.Contains([]kind{boolean, integer, unsigned, short, duration}, k.kind) ||
+	if slices.Contains([]kind{boolean, integer, unsigned, unsigned32, duration}, k.kind) ||
 		slices.Contains([]string{"cipher-suites", "cors", "log-outputs", "logger", "proxy", "v2-deprecation"}, k.flag) {
 		return invalidf("the value is empty")
 	}

@@ -106,7 +106,7 @@ func (k key) put(top *yamlv3.Node, value string) {
 // which etcd exits as it does with the flag.
 func (k key) node(value string) *yamlv3.Node {
 	switch k.kind {
-	case boolean, integer, unsigned, short:
+	case boolean, integer, unsigned, unsigned32:
 		if canonical, err := k.canonical(value); err == nil && value != "" {
 			return &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: canonical}
 		}

@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"unicode"
 
-	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/base/suggest"
 )
 
@@ -51,79 +49,6 @@ func empty(raw json.RawMessage) bool {
 	return true
 }
 
-// checkValue objects to a value with which etcd does not start. If only some minors have the key,
-// the others start: then it is a warning, unless the key matters here.
-func (d *document) checkValue(k key, path string) {
-	raw := d.raw[path]
-	msg := ""
-	severity := Fatal
-	if !k.kind.reads(raw) {
-		msg = k.kind.wants(raw)
-	} else if k.kind == text || k.kind == urls || k.kind == list {
-		if _, err := k.canonical(textOf(raw)); err != nil {
-			msg = err.Error()
-			severity = k.severityOf(textOf(raw))
-		}
-	}
-	if msg == "" {
-		return
-	}
-	msg = d.place(path) + ": " + msg
-	oneText := k.kind == list && bytes.HasPrefix(raw, []byte(`"`)) // etcd 3.4 ignores allowed-cn, whatever its value is
-	if k.everywhere() || (k.value != nil && !oneText) {
-		d.objections.Add(severity, invalidf("%s", msg))
-		return
-	}
-	d.warnings = append(d.warnings, msg+k.refusedBy())
-}
-
-// everywhere reports whether each minor has the key.
-func (k key) everywhere() bool {
-	return k.since == etcdversion.OldestMinor && k.until == etcdversion.NewestMinor
-}
-
-// refusedBy names the minors that have the key.
-func (k key) refusedBy() string {
-	minors := fmt.Sprintf("etcd 3.%d does", k.since)
-	if k.since != k.until {
-		minors = fmt.Sprintf("etcd 3.%d to 3.%d do", k.since, k.until)
-	}
-	return " (" + minors + " not start with it; the others do not know the key)"
-}
-
-// reads reports whether etcd's parser accepts a value for this kind.
-func (k kind) reads(raw json.RawMessage) bool {
-	return json.Unmarshal(raw, map[kind]any{
-		text: new(string), urls: new(string), boolean: new(bool), integer: new(int64), duration: new(int64), unsigned: new(uint64),
-		short: new(uint32),
-		list:  new([]string), section: new(map[string]json.RawMessage), anything: new(any),
-	}[k]) == nil
-}
-
-// wants describes what etcd expects, and what is there.
-func (k kind) wants(raw json.RawMessage) string {
-	is := cmp.Or(map[byte]string{'"': "text", '[': "sequence", '{': "section", 't': "bool", 'f': "bool"}[raw[0]], "number")
-	switch {
-	case k == text && is == "sequence", k == urls && is == "sequence":
-		return "etcd reads one text here, not a sequence; several values are separated by commas"
-	case k == text, k == urls:
-		return "etcd reads a text here, not a " + is + "; put it in quotes"
-	case k == boolean:
-		return "etcd reads true or false here, not a " + is
-	case k == duration:
-		return "etcd reads a whole number of nanoseconds here, not " + string(raw)
-	case k == list:
-		return "etcd reads a sequence of texts here, not a " + is + `; write [ "…", "…" ]`
-	case k == section:
-		return "etcd reads a section here, not a " + is
-	case k == short && is == "number":
-		return "etcd reads a whole number of 32 bits here, not " + string(raw)
-	case is == "number":
-		return "etcd reads a whole number here, not " + string(raw)
-	}
-	return "etcd reads a whole number here, not a " + is
-}
-
 // strayKey describes a key that etcd ignores. The cause is "" if it resembles no known key.
 type strayKey struct {
 	cause, hint string
@@ -135,14 +60,14 @@ func (d *document) stray(known map[string]key, path string) strayKey {
 	within := parent(path)
 	name := leaf(path)
 	const ignored = "etcd does not know this key here and ignores it"
-	if right := nearest(known, within, d.spelled[path]); right != "" {
+	if right := nearestKey(known, within, d.spelled[path]); right != "" {
 		return strayKey{cause: ignored, hint: "did you mean " + right + "?", meant: right}
 	}
 	if within == "" && (name == "ca-file" || name == "peer-ca-file") { // their names in etcd 2
 		name = strings.Replace(name, "ca-file", "trusted-ca-file", 1)
 	}
-	if rightful := places(known, within, name); len(rightful) > 0 {
-		return strayKey{cause: ignored, hint: "it belongs to " + strings.Join(rightful, " or to "), meant: name}
+	if positions := validKeyPositions(known, within, name); len(positions) > 0 {
+		return strayKey{cause: ignored, hint: "it belongs to " + strings.Join(positions, " or to "), meant: name}
 	}
 	if strings.HasSuffix(name, "crl-file") {
 		return strayKey{cause: "it is only a flag of etcd, and with a configuration file etcd ignores flags"}
@@ -152,14 +77,14 @@ func (d *document) stray(known map[string]key, path string) strayKey {
 		return strayKey{cause: ignored}
 	}
 	if within == "" && !strings.HasPrefix(name, "x-") && bytes.HasPrefix(d.raw[path], []byte("{")) {
-		return d.buried(known, path)
+		return d.keyInUnknownSection(known, path)
 	}
 	return strayKey{}
 }
 
-// buried finds a known key of etcd in an unknown section. Of several, it prefers one whose loss is
-// misleading.
-func (d *document) buried(known map[string]key, section string) strayKey {
+// keyInUnknownSection finds a known key of etcd in an unknown section. Of several, it prefers one
+// whose loss is misleading.
+func (d *document) keyInUnknownSection(known map[string]key, section string) strayKey {
 	var first strayKey
 	for _, path := range sortedKeys(d.raw) {
 		if !strings.HasPrefix(path, section+".") || empty(d.raw[path]) {
@@ -174,7 +99,7 @@ func (d *document) buried(known map[string]key, section string) strayKey {
 			strings.HasSuffix(name, "-transport-security"):
 			found = strayKey{
 				cause: "etcd does not know this key and ignores it, so it runs without TLS",
-				hint:  name + " belongs to " + strings.Join(places(known, section, name), " or to "),
+				hint:  name + " belongs to " + strings.Join(validKeyPositions(known, section, name), " or to "),
 			}
 		case top && !d.has(name):
 			found = strayKey{cause: "etcd does not know this key and ignores it", hint: name + " belongs to the top level", meant: name}
@@ -187,30 +112,31 @@ func (d *document) buried(known map[string]key, section string) strayKey {
 	return first
 }
 
-// places are the sections where etcd knows the key, or the key whose flag has this name.
-func places(known map[string]key, within, name string) []string {
+// validKeyPositions are the sections where etcd knows the key, or the key whose flag has this name.
+func validKeyPositions(known map[string]key, within, name string) []string {
 	var all []string
 	for _, path := range sortedKeys(known) {
 		switch {
 		case known[path].flag == name:
-			return []string{spot(path)}
+			return []string{describeKeyPosition(path)}
 		case leaf(path) == name && parent(path) != within:
-			all = append(all, spot(path))
+			all = append(all, describeKeyPosition(path))
 		}
 	}
 	return all
 }
 
-func spot(path string) string {
+// describeKeyPosition words where a key stands in the file, for a hint.
+func describeKeyPosition(path string) string {
 	if outer := parent(path); outer != "" {
 		return outer + ", as " + leaf(path)
 	}
 	return "the top level"
 }
 
-// nearest is the probable key in the same section: in another spelling, one letter off, or
+// nearestKey is the probable key in the same section: in another spelling, one letter off, or
 // without its first or last word.
-func nearest(known map[string]key, within, spelled string) string {
+func nearestKey(known map[string]key, within, spelled string) string {
 	plain := strings.TrimPrefix(dashed(spelled), "etcd-")
 	if tls := strings.HasSuffix(within,
 		"-transport-security"); tls && slices.Contains([]string{"ca", "ca-file", "cafile", "cacert", "ca-cert", "trusted-ca"}, plain) {
