@@ -10,21 +10,21 @@ import (
 
 // CheckOwnCert reports what is wrong with this member's own peer certificates, before a peer or
 // etcd finds out. host is the name that the others dial.
-func CheckOwnCert(t Config, host string, now time.Time) []string {
-	if t.CertFile == "" {
+func CheckOwnCert(cfg Config, host string, now time.Time) []string {
+	if cfg.CertFile == "" {
 		return nil
 	}
-	m, err := t.Load()
+	c, err := cfg.Load()
 	if err != nil {
 		return []string{err.Error()}
 	}
-	asServer := requirements{m.dial.RootCAs, host, x509.ExtKeyUsageServerAuth, m.dial.VerifyPeerCertificate}
-	findings := m.checkPair(m.server, asServer, now, t.CertFile)
-	if !m.requireClientCert {
+	asServer := requirements{roots: c.dial.RootCAs, host: host, usage: x509.ExtKeyUsageServerAuth, allowed: c.dial.VerifyPeerCertificate}
+	findings := c.checkPair(c.server, asServer, now, cfg.CertFile)
+	if !c.requireClientCert {
 		return findings // no peer asks this member for a certificate when it calls
 	}
-	asClient := requirements{m.roots, "", x509.ExtKeyUsageClientAuth, m.listen.VerifyPeerCertificate}
-	for _, f := range m.checkPair(m.client, asClient, now, cmp.Or(t.ClientCertFile, t.CertFile)) {
+	asClient := requirements{roots: c.roots, usage: x509.ExtKeyUsageClientAuth, allowed: c.listen.VerifyPeerCertificate}
+	for _, f := range c.checkPair(c.client, asClient, now, cmp.Or(cfg.ClientCertFile, cfg.CertFile)) {
 		if !slices.Contains(findings, f) {
 			findings = append(findings, f)
 		}
@@ -32,7 +32,7 @@ func CheckOwnCert(t Config, host string, now time.Time) []string {
 	return findings
 }
 
-func (c *Checker) checkPair(cert *tls.Certificate, s requirements, now time.Time, path string) []string {
+func (c *Checker) checkPair(cert *tls.Certificate, required requirements, now time.Time, path string) []string {
 	var chain []*x509.Certificate
 	for _, der := range cert.Certificate {
 		parsed, err := x509.ParseCertificate(der)
@@ -41,8 +41,8 @@ func (c *Checker) checkPair(cert *tls.Certificate, s requirements, now time.Time
 		}
 		chain = append(chain, parsed)
 	}
-	findings := c.verify(chain, s, now).Messages()
-	if s.usage == x509.ExtKeyUsageClientAuth && c.tls.CRLFile != "" {
+	findings := c.verify(chain, required, now).Messages()
+	if required.usage == x509.ExtKeyUsageClientAuth && c.tls.CRLFile != "" {
 		if f := revoked(c.tls.CRLFile, chain, c.tls.EtcdMinor); f != "" {
 			findings = append(findings, f)
 		}
