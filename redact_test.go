@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
@@ -28,4 +29,17 @@ func TestLogLosesOnlySecrets(t *testing.T) {
 	if strings.Contains(got, "hunter2") || strings.Count(got, "--size") != 2 {
 		t.Errorf("logged %s", got)
 	}
+}
+
+func TestSecretsOfACall(t *testing.T) {
+	t.Setenv("REGISTRY_TOKEN", "hunter2hunter2")
+	t.Setenv("TLS_SECRET", "orders-eu1") // The plugin does not get this variable.
+	core, logs := observer.New(zap.InfoLevel)
+	c := newCall(&Config{Source: "exec:registry?env=HOME&env=REGISTRY_TOKEN", Password: "sesame-1234", Logger: zap.New(core)})
+	const text = "hunter2hunter2 and sesame-1234 in /data/orders-eu1"
+	const want = "xxxxx and xxxxx in /data/orders-eu1"
+
+	c.log.Warn(text)
+	assert.Equal(t, want, logs.All()[0].Message)
+	assert.ErrorContains(t, c.failure(t.Context(), errors.New(text)), want)
 }
