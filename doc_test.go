@@ -1,0 +1,91 @@
+package etcdinit_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdinit/etcdinit"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
+)
+
+// All disks are lost, and the package's comment has the way back.
+func TestDocumentedRestore(t *testing.T) {
+	lengthy.Skip(t)
+	installCommand(t)
+	doc := strings.ReplaceAll(readFile(t, "doc.go"), "\n//", "\n")
+	command := regexp.MustCompile(`\tetcdinit init (.*\\\n)*.*`).FindString(doc)
+	require.Contains(t, command, "--config-file /etc/etcd/etcd.yaml")
+	const forbidEmpty = "initial-cluster-state: existing"
+	require.Contains(t, doc, forbidEmpty)
+
+	members := newMembers(t, "a", "b", "c")
+	a := members[0]
+	startAll(t, etcdinit.Seeded, members...)
+	key := []byte("saved")
+	retry(t, func(ctx context.Context) error {
+		_, err := a.server.Server.Put(ctx, &etcdserverpb.PutRequest{Key: key})
+		return err
+	})
+	snapshot := a.saveSnapshot(t)
+	for i, m := range members {
+		m.stop()
+		require.NoError(t, os.RemoveAll(m.dataDir()))
+		command = strings.Replace(command, fmt.Sprintf("192.0.2.1%d:2380", i), m.peerAddr(), 1)
+	}
+	require.NotContains(t, command, "192.0.2.")
+
+	var nodes sync.WaitGroup
+	for _, m := range members {
+		guarded := m.cfg
+		guarded.ConfigFile += ".guarded"
+		guarded.Timeout = 3 * time.Second
+		writeFile(t, guarded.ConfigFile, readFile(t, m.cfg.ConfigFile)+forbidEmpty)
+		nodes.Go(func() {
+			_, err := etcdinit.Init(limited(t), guarded)
+			assert.Error(t, err, "an empty cluster has started")
+		})
+	}
+	nodes.Wait()
+
+	for _, m := range members {
+		paths := strings.NewReplacer("/etc/etcd/etcd.yaml", shell.Word(m.cfg.ConfigFile), "FILE", shell.Word(snapshot))
+		nodes.Go(func() {
+			out, err := exec.CommandContext(limited(t), "/bin/sh", "-c", paths.Replace(command)).CombinedOutput()
+			assert.NoError(t, err, string(out))
+		})
+	}
+	nodes.Wait()
+
+	startAll(t, etcdinit.Kept, members...)
+	for _, m := range members {
+		assert.Equal(t, a.result.ClusterID, m.result.ClusterID)
+		got, err := m.server.Server.Range(limited(t), &etcdserverpb.RangeRequest{Key: key, Serializable: true})
+		require.NoError(t, err)
+		assert.Len(t, got.Kvs, 1)
+	}
+}
+
+// saveSnapshot runs the command with the member's ConfigFile, and returns the snapshot's path.
+func (m *member) saveSnapshot(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	out, err := exec.CommandContext(limited(t), "etcdinit", "snapshot", "save", "--config-file", m.cfg.ConfigFile, dir).CombinedOutput()
+	require.NoError(t, err, string(out))
+	saved, err := filepath.Glob(filepath.Join(dir, "etcd-*"))
+	require.NoError(t, err)
+	require.Len(t, saved, 1)
+	return saved[0]
+}
