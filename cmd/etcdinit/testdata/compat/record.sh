@@ -123,15 +123,28 @@ rescued() {
   run b rescue --as-member "$id" --endpoints $ETCDCTL_ENDPOINTS
   stop a
 }
-lose_quorum() {
-  used; rm -r b c; members=a
+note_old_cluster() {
   old=$("$etcdinit" inspect $(dirs a) -o json | sed -n 's/^  "clusterID": "\(.*\)".*/\1/p')
   echo "$old" >old-cluster
+}
+lose_quorum() {
+  used; rm -r b c; members=a
+  note_old_cluster
   rebirth="--rebirth --old-cluster $old --at-least 1/1"
 }
 reborn() { lose_quorum; run a rescue $rebirth; }
 rebirth-bound() { lose_quorum; slowly a rescue $rebirth; kill_at a/data/.etcdinit-rebirth/data/member; }
 rebirth-settling() { lose_quorum; slowly a rescue $rebirth; kill_at 'a/data/etcdinit-before-rebirth-*/member'; }
+in-place-committed() {
+  bootstrap; start
+  etcdctl snapshot save /mnt/tmp/snapshot.db
+  etcdctl put greeting discarded
+  stop a
+  note_old_cluster
+  slowly a init --restore-in-place-snapshot /mnt/tmp/snapshot.db --restore-in-place-cluster "$old" \
+    --restore-in-place-requested-at "$(date -u +%FT%TZ)"
+  kill_at a/data/.etcdinit-rebirth/data/member
+}
 
 "$scenario"
 for m in */; do
