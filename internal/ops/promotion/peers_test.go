@@ -9,9 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // peerAnswer is what the member's own peer port returns.
@@ -89,4 +93,30 @@ func TestClusterOverrulesPeerPort(t *testing.T) {
 	if !changed || err != nil {
 		t.Errorf("changed %t, %v", changed, err)
 	}
+}
+
+// With --listen-self, nothing answers on loopback. The seed metadata of a bootstrap lists no members.
+func TestFoundingMemberAsksItsOwnPeerURL(t *testing.T) {
+	const peerURL = "http://c:2380"
+	self := seed.Member{Name: "c", PeerURLs: []string{peerURL}, ClientURLs: []string{"http://c:2379"}}
+	dataDir := t.TempDir()
+	plan, err := seed.New(seed.Spec{DataDir: dataDir, Token: "token", Self: self.Name, Members: []seed.Member{self}})
+	require.NoError(t, err)
+	require.NoError(t, plan.Apply(t.Context(), zap.NewNop()))
+	unreachable := &etcdclient.Error{Reason: etcdclient.Unreachable, What: "list", Err: errors.New("refused")}
+
+	synctest.Test(t, func(t *testing.T) {
+		changed, err := run(t.Context(), t, clustertest.New(), time.Minute, func(o *Options) {
+			o.Etcd.DataDir = dataDir
+			o.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return nil, unreachable }
+			o.PeerList = func(_ context.Context, url string) (etcdclient.List, error) {
+				if url != peerURL {
+					return etcdclient.List{}, unreachable
+				}
+				return etcdclient.List{ClusterID: plan.ClusterID, Members: plan.Members}, nil
+			}
+		})
+		require.NoError(t, err)
+		require.False(t, changed)
+	})
 }
