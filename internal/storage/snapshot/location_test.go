@@ -344,6 +344,8 @@ func TestTaken(t *testing.T) {
 	for name, want := range map[string]time.Time{
 		ours(3, 1, 1).name: day(3), "db-2026-03-04_00-00": day(4), "snapshot_2026-03-05_000000.db.gz": day(5),
 		"etcd-snapshot-node-1-1772755200.zip": day(6), "nightly.db": {}, "db-2026-13-04_00-00": {},
+		ours(3, 1, 1).name + ".keep": day(3), ours(3, 1, 1).name + ".gz.age.keep": day(3), ours(3, 1, 1).name + ".good.keep": day(3),
+		"db-2026-03-04_00-00.keep": day(4), "nightly.db.keep": {},
 	} {
 		if got, ok := Taken("s3://b/p/" + name); !got.Equal(want) || ok == want.IsZero() {
 			t.Errorf("%s: %v, want %v", name, got, want)

@@ -51,8 +51,8 @@ func Prefer(offers []Offer, now time.Time) (string, bool) {
 		all[i] = candidate{file: file, revision: cmp.Or(revisions[file.Name], highest)} // without a revision, the name decides
 	}
 	best := slices.MinFunc(all, better)
-	taken := written(best.file)
-	if !taken.IsZero() && slices.ContainsFunc(files, func(f snapstore.Entry) bool { return written(f).Sub(taken) >= clockError }) {
+	taken := Written(best.file)
+	if !taken.IsZero() && slices.ContainsFunc(files, func(f snapstore.Entry) bool { return Written(f).Sub(taken) >= clockError }) {
 		return "", false
 	}
 	return best.file.Name, true
