@@ -134,9 +134,12 @@ func (a *admin) unsetEtcd(key string, hosts ...*lab.Host) {
 	a.run(fmt.Sprintf("sed -i '/^%s/d' %s", a.assignment(key), a.etcdSettings), hosts...)
 }
 
+// hasConfigFile reports whether etcd's settings are a configuration file, and not a file of variables.
+func (a *admin) hasConfigFile() bool { return path.Ext(a.etcdSettings) == ".yaml" }
+
 // assignment is what stands before a key's value in etcd's settings.
 func (a *admin) assignment(key string) string {
-	if path.Ext(a.etcdSettings) == ".yaml" {
+	if a.hasConfigFile() {
 		return key + ": "
 	}
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_")) + "="

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
@@ -38,5 +40,14 @@ func TestDropInsOnPagesLoadTheSettings(t *testing.T) {
 				t.Errorf("%s: the drop-in under %q is\n%s\nwant the line %q", path, block.Heading, block.Text, want)
 			}
 		}
+	}
+}
+
+// A member that waits for a restore in place must not give up while the reader restarts the others.
+func TestDropInsOnPagesWaitWithoutLimit(t *testing.T) {
+	for _, path := range glob(t, "../../docs/add-to-unit.md", "../../docs/hosts/README.md") {
+		dropIn := pagetest.Read(t, path).All("ini")[0].Text
+		assert.Regexp(t, `(ETCDINIT_TIMEOUT|--timeout)=0\s`, dropIn, path)
+		assert.Contains(t, dropIn, "TimeoutStartSec=infinity", path)
 	}
 }

@@ -561,7 +561,7 @@ build $packages older
 ! wanted forms packages || build $manual release
 (cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..72} {80..86}
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..75} {80..86}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
