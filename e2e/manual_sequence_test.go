@@ -80,6 +80,7 @@ func TestManualRareTasks(t *testing.T) {
 			{"shutdown", (*admin).shutDown},
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
+			{"stalled restore", (*admin).finishStalledRestore},
 			{"disk snapshot", (*admin).goBackToDiskSnapshot},
 			{"undo from the old data", (*admin).undoFromOldData},
 			{"authentication", (*admin).turnOnAuthentication},
