@@ -64,3 +64,44 @@ func (a *admin) startOver() {
 	require.NotEqual(a.t, oldID, a.find(clusterID, a.awaitHealthy()))
 	require.Empty(a.t, a.keys(first, "/app/"))
 }
+
+func TestManualOnProductionForPatroni(t *testing.T) {
+	t.Parallel()
+	setup := productionSetup
+	setup.restores = false
+	setup.install = func(a *admin) {
+		a.installProduction()
+		a.applyPatroniSettings()
+		a.applyPatroniSettings() // The reader pastes twice.
+	}
+	followManual(t, setup, []manualTask{
+		{"replace", (*admin).replaceMember},
+		{"go back", (*admin).goBack},
+		{"lost quorum", (*admin).recoverQuorum},
+		{"total loss", (*admin).stayDownUntilRestore},
+	})
+}
+
+func (a *admin) applyPatroniSettings() {
+	steps := a.read(installPage + "#production").Follow("#settings-for-patroni")
+	a.run(steps.Block("patroni-settings"), a.members...)
+}
+
+// stayDownUntilRestore boots all machines with new disks. They must neither restore nor start empty by themselves.
+func (a *admin) stayDownUntilRestore() {
+	a.saveSnapshot()
+	a.loseDisks(a.members...)
+	steps := a.read(backupPage + "#restore")
+	a.run(steps.Follow("operations.md#prepare-a-new-disk").Block("disk"), a.members...)
+	a.boot(a.members...)
+	for _, h := range a.members {
+		a.await("systemctl status etcd | grep 'Status:.*existing'", h)
+	}
+	a.run("test ! -e "+a.dataDir+"/member", a.members...)
+
+	stateKey, _, _ := strings.Cut(steps.Inline("initial-cluster-state: existing"), ":")
+	a.unsetEtcd(stateKey, a.members...)
+	a.run(steps.Block("restore"), a.members...)
+	a.run(steps.Block("start"), a.members...)
+	a.applyPatroniSettings()
+}

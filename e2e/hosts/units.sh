@@ -158,7 +158,30 @@ with_autobase() {
 	done
 	sh_every 'systemctl start etcd'
 	adopt /etc/etcd/etcd.conf
+	patroni_settings
 	start_over /etc/etcd/etcd.conf
+}
+
+# patroni_settings: no cluster starts on empty disks, although the playbook's file has the state new.
+patroni_settings() {
+	local n=${machines[0]} lose='systemctl stop etcd; rm -r /var/lib/etcd/member'
+	sh_every "$(commands patroni-settings)"
+	sh_on "$n" 'grep STATE=.new /etc/etcd/etcd.conf; systemctl restart etcd'
+	until_ok 30 "the forecast with Patroni's settings" shows "$n" forecast 'if all disks are lost: wait'
+	sh_on "$n" "$lose"
+	sh_on "$n" "$(commands start)"
+	healthy
+	save patroni
+
+	sh_every "$lose"
+	sh_every "$(commands start)"
+	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep existing'
+	sh_every 'test ! -e /var/lib/etcd/member'
+	sh_every "$(backup_commands restore)"
+	sh_every "$(backup_commands start)"
+	healthy
+	has patroni
+	step "$kind: with Patroni's settings, a disk is replaced, and only the reader restores"
 }
 
 # start_over FILE: after the page's commands, each member restarts with its data, and a playbook that deletes the data gets an empty cluster.
