@@ -156,7 +156,9 @@ with_autobase() {
 				AUTO_COMPACTION_RETENTION=1 INITIAL_ELECTION_TICK_ADVANCE=false TLS_MIN_VERSION=TLS1.2
 		} | sed 's/=\(.*\)/="\1"/' >"$dir/$n/tree/etc/etcd/etcd.conf"
 	done
-	sh_every 'systemctl start etcd'
+	sh_every 'chown -R etcd: /etc/etcd; chmod 0750 /etc/etcd; chmod 0400 /etc/etcd/tls/*-key.pem; systemctl start etcd'
+	sh_every "$(commands give-to-root)"
+	sh_every 'test -z "$(find /etc/etcd ! -user root -o -perm /go=w)"'
 	adopt /etc/etcd/etcd.conf
 	patroni_settings
 	start_over /etc/etcd/etcd.conf
