@@ -95,7 +95,7 @@ func (a *admin) stayDownUntilRestore() {
 	a.run(steps.Follow("operations.md#prepare-a-new-disk").Block("disk"), a.members...)
 	a.boot(a.members...)
 	for _, h := range a.members {
-		a.await("systemctl status etcd | grep 'Status:.*existing'", h)
+		a.await("systemctl status etcd | grep 'Status:.*running cluster'", h)
 	}
 	a.run("test ! -e "+a.dataDir+"/member", a.members...)
 

@@ -177,7 +177,7 @@ patroni_settings() {
 
 	sh_every "$lose"
 	sh_every "$(commands start)"
-	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep existing'
+	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep "running cluster"'
 	sh_every 'test ! -e /var/lib/etcd/member'
 	sh_every "$(backup_commands restore)"
 	sh_every "$(backup_commands start)"
