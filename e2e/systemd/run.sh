@@ -534,7 +534,7 @@ tar -C "$base_root" -xpf "$root_archive"
 mkdir "$dir/source"
 cp -r Makefile LICENSE CHANGELOG.md go.mod go.sum cmd discovery internal plugins seed deploy docs "$dir/source/"
 mkdir -p "$dir/source/tools/pinned"
-cp -r tools/build tools/compile tools/packages tools/revision tools/version tools/genman "$dir/source/tools/"
+cp -r tools/build tools/compile tools/packages tools/revision tools/version tools/genman* "$dir/source/tools/"
 cp -r tools/pinned/nfpm "$dir/source/tools/pinned/"
 here() {
 	ran "$1"
