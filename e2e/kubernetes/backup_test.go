@@ -117,8 +117,8 @@ func TestDrillKustomize(t *testing.T) {
 	s3 := startS3(t)
 	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_REGION=us-east-1 AWS_ENDPOINT_URL=%s >s3.env",
 		s3Key, s3Secret, s3Endpoint)
-	readme.runIn(t, ns, "Backups", 0)
-	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "Backups", 0))
+	readme.runIn(t, ns, "backup-secret")
+	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "backup-kustomization"))
 	dir := kustomization(t, ns, text+everyMinute)
 	must(t, "kubectl apply -k %s", dir)
 	drill(t, ns, "", func() {
@@ -141,7 +141,7 @@ func TestDrillKustomize(t *testing.T) {
 	}
 	_, earlier := split()
 	for range 3 {
-		readme.runIn(t, ns, "Backups", 1)
+		readme.runIn(t, ns, "save-now")
 	}
 	own, others := split()
 	if len(own) != 2 || !strings.HasSuffix(own[0], ".zst") || !slices.Contains(others, slices.Max(earlier)) {
@@ -190,7 +190,7 @@ transformers: [../parameters]
 	operator.shell = zsh
 	const partition = `kubectl -n %s patch statefulset etcd -p 'spec: {updateStrategy: {rollingUpdate: {partition: %d}}}'`
 	must(t, partition, ns, 1)
-	zsh.refuses(t, ns, operator.script(goBackSection, setEnvBlock), "partition: 0")
+	zsh.refuses(t, ns, operator.script(t, "back-request-env"), "partition: 0")
 	must(t, partition, ns, 0)
 	operator.goBack(t, "/backup/etcd")
 	operator.deleteOldData(t, 0, dataMount, dataMount+"/data")

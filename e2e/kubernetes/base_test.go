@@ -23,10 +23,10 @@ func TestBase(t *testing.T) {
 	var cluster memberList
 
 	step("two commands", func(t *testing.T) {
-		install.run(t, "Start the cluster", 0)
+		install.run(t, "kustomize")
 		must(t, "kubectl label namespace etcd pod-security.kubernetes.io/enforce=restricted")
 		allReady(t, "etcd", 3, 2*time.Minute)
-		if out := install.run(t, "Start the cluster", 2); !strings.Contains(out, "hello") {
+		if out := install.run(t, "greeting"); !strings.Contains(out, "hello") {
 			t.Fatalf("the key is not there: %s", out)
 		}
 		cluster = members(t, "etcd", "etcd-0")
@@ -36,8 +36,8 @@ func TestBase(t *testing.T) {
 				t.Errorf("member %s advertises %v and %v, want %s2380 and %s2379", m.Name, m.PeerURLs, m.ClientURLs, want, want)
 			}
 		}
-		operations.run(t, "When it refuses", 0)
-		if out := operations.run(t, "When it refuses", 1); !strings.Contains(out, "etcd-0") {
+		operations.run(t, "refusals")
+		if out := operations.run(t, "waiting-log"); !strings.Contains(out, "etcd-0") {
 			t.Errorf("the log does not name the member: %s", out)
 		}
 	})
@@ -208,14 +208,14 @@ func TestBase(t *testing.T) {
 		}
 		// The first refusal becomes lastState only when the kubelet restarts the container.
 		eventually(t, time.Minute, "the page's command shows the refusal", func() error {
-			if out := operations.run(t, "When it refuses", 0); !strings.Contains(out, "etcd-2\t42\t") {
+			if out := operations.run(t, "refusals"); !strings.Contains(out, "etcd-2\t42\t") {
 				return fmt.Errorf("it prints %q", out)
 			}
 			return nil
 		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
-		operations.run(t, "A volume is lost", 0)
+		operations.run(t, "replace-member")
 		allReady(t, "etcd", 3, 2*time.Minute)
 		same(t, "etcd-2")
 		if got := etcdctl(t, "etcd", "etcd-2", "get meanwhile --print-value-only --consistency=s"); got != "written" {
@@ -229,34 +229,16 @@ func TestBase(t *testing.T) {
 	})
 
 	step("every command has run", func(t *testing.T) {
-		install.elsewhere("Build the image", 0)   // e2e/docker/run.sh
-		install.elsewhere("Build the image", 1)   // kind.sh
-		install.elsewhere("Start the cluster", 1) // TestHelm
+		install.elsewhere("image") // e2e/docker/run.sh
+		install.elsewhere("load")  // kind.sh
+		install.elsewhere("helm")  // TestHelm
 		install.complete(t)
-		readme.elsewhere("One container per member", 0) // e2e/docker/run.sh
-		operations.elsewhere("The quorum is lost", 0)   // TestRecoveryKustomize
-		for n := range 2 {
-			readme.elsewhere("Backups", n)                              // TestDrillKustomize
-			operations.elsewhere("A rollout while a member is down", n) // TestRolloutWithMemberDown
-		}
-		operations.elsewhere("Fewer members", 0) // TestHeal
-		operations.elsewhere("Fewer members", 1) // TestOwnLife
-		operations.elsewhere(backupSection, 0)   // TestOwnChart
-		readme.elsewhere(peerPortSection, 0)     // TestTLS
-		tasks := map[string]int{
-			pauseSection: 2, renewSection: 1, jobSection: 1, quotaSection: 1, forecastSection: 2, // TestProductionTasks
-			goBackSection: finalSaveBlock + 1, removalSection: 2, oldDataSection: 1, // TestGoBackWithSlips, TestDrillKustomizeVolume
-			lossSection: 3, emptyVolumeSection: 1, // TestRestoreWithoutQuorum
-		}
-		for title, blocks := range tasks {
-			for n := range blocks {
-				operations.elsewhere(title, n)
-			}
-		}
-		operations.complete(t)
+		readme.elsewhere("combined-image")            // e2e/docker/run.sh
+		readme.elsewhere("backup-secret", "save-now") // TestDrillKustomize
+		readme.elsewhere("certificate-names")         // TestTLS
 		must(t, "kubectl delete namespace etcd --timeout=90s")
 		reclaim(t)
-		readme.run(t, "Members with names", 0)
+		readme.run(t, "named-members")
 		allReady(t, "etcd", 3, 2*time.Minute)
 		readme.complete(t)
 	})

@@ -86,7 +86,7 @@ func TestChartCertificates(t *testing.T) {
 		" "+healQuickly+" "+withAuth(t, ns))
 	allReady(t, ns, 3, 5*time.Minute)
 
-	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "A client's certificate", 0))
+	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "client-certificate"))
 	const asRoot = "--user=root --password='" + rootPassword + "' "
 	etcdctl(t, ns, "etcd-0", asRoot+"user add --no-password "+app.CommonName)
 	etcdctl(t, ns, "etcd-0", asRoot+"user grant-role "+app.CommonName+" root")

@@ -85,15 +85,15 @@ func lifeFromSRV(t *testing.T) {
 		apply(5, lines...)
 	})
 	c.step(t, "three members", 3, func() {
-		manual.kubectl(t, ns, "Grow and shrink", 0)
+		manual.kubectl(t, ns, "shrink")
 		apply(3, lines...)
-		read(t, operationsPage).runIn(t, ns, "Fewer members", 1)
+		read(t, operationsPage).runIn(t, ns, "delete-claims")
 	})
 	c.step(t, "a lost volume and a snapshot", 3, func() {
 		before := c.voters(t, 3, "", memberList{})
 		loseVolume(t, ns, "etcd-0")
 		c.voters(t, 3, "etcd-0", before)
-		saveOwnEncrypted(t, ns, strings.TrimPrefix(manual.snippet(t, "Authentication", 0), "env:\n"))
+		saveOwnEncrypted(t, ns, strings.TrimPrefix(manual.snippet(t, "login"), "env:\n"))
 	})
 	c.step(t, "the lines are taken out", 3, func() {
 		kept := edit(t, manual.boot, `(?s)  template:.*`, "")

@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,58 +14,53 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
-// operationsPage has the steps that all ways to deploy on Kubernetes share.
+// operationsPage has the steps that all ways to deploy on Kubernetes share. In the package deploy,
+// TestOperationsBlocksAreRun checks that these tests ask for each of its commands.
 const operationsPage = "docs/operations-kubernetes.md"
 
-// page is a README whose commands are all run word for word.
+// page is a page of the manual whose commands are all run word for word. A block has the name from the comment
+// "run: NAME" above it.
 type page struct {
 	path   string
 	text   string
-	blocks map[string][]string // shell
-	yaml   map[string][]string
+	blocks []pagetest.Block
 	used   map[string]bool
 }
 
-// read splits a README into its shell and YAML blocks, by the heading above them.
 func read(t *testing.T, path string) *page {
 	t.Helper()
 	_, source := work(t)
-	p := &page{path: path, blocks: map[string][]string{}, yaml: map[string][]string{}, used: map[string]bool{}}
 	file := pagetest.Read(t, filepath.Join(source, path))
-	p.text = file.Text
-	for _, b := range file.Blocks {
-		switch b.Info {
-		case "sh":
-			p.blocks[b.Heading] = append(p.blocks[b.Heading], b.Text)
-		case "yaml":
-			p.yaml[b.Heading] = append(p.yaml[b.Heading], b.Text+"\n")
-		}
-	}
-	return p
+	return &page{path: path, text: file.Text, blocks: file.Blocks, used: map[string]bool{}}
 }
 
-// run runs the n-th block under a heading and returns the output.
-func (p *page) run(t *testing.T, title string, n int) string {
+func (p *page) find(t *testing.T, name string) *pagetest.Block {
 	t.Helper()
-	if n >= len(p.blocks[title]) {
-		t.Fatalf("%s: no block %d of commands under %q", p.path, n, title)
-	}
-	p.used[title+string(rune('0'+n))] = true
-	out, err := sh(t, p.blocks[title][n])
-	if err != nil {
-		t.Fatalf("%s: the commands of %q failed: %v", p.path, title, err)
-	}
+	i := slices.IndexFunc(p.blocks, func(b pagetest.Block) bool { return b.Name == name })
+	require.NotEqual(t, -1, i, "%s has no block %s", p.path, name)
+	return &p.blocks[i]
+}
+
+// block returns the text of a block, without its last newline.
+func (p *page) block(t *testing.T, name string) string {
+	t.Helper()
+	return p.find(t, name).Text
+}
+
+// run runs a block and returns the output.
+func (p *page) run(t *testing.T, name string) string {
+	t.Helper()
+	p.used[name] = true
+	out, err := sh(t, p.block(t, name))
+	require.NoError(t, err, "the block %s of %s", name, p.path)
 	require.NotContains(t, out, failureWord)
 	return out
 }
 
-// runIn is run for a cluster in another namespace than etcd.
-func (p *page) runIn(t *testing.T, ns, title string, n int) {
+// runIn is run for the StatefulSet etcd in a namespace.
+func (p *page) runIn(t *testing.T, ns, name string) {
 	t.Helper()
-	if n >= len(p.blocks[title]) {
-		t.Fatalf("%s: no block %d of commands under %q", p.path, n, title)
-	}
-	require.NotContains(t, must(t, "%s", inNamespace(ns, p.blocks[title][n])), failureWord)
+	require.NotContains(t, must(t, "%s", inNamespace(ns, p.block(t, name))), failureWord)
 }
 
 // inNamespace rewrites a page's commands for another namespace than etcd.
@@ -72,13 +68,10 @@ func inNamespace(ns, commands string) string {
 	return strings.NewReplacer("NS=etcd", "NS="+ns, "-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(commands)
 }
 
-// snippet returns the n-th YAML block under a heading.
-func (p *page) snippet(t *testing.T, title string, n int) string {
+// snippet returns a YAML block, to which more lines can be appended.
+func (p *page) snippet(t *testing.T, name string) string {
 	t.Helper()
-	if n >= len(p.yaml[title]) {
-		t.Fatalf("%s: no block %d of YAML under %q", p.path, n, title)
-	}
-	return p.yaml[title][n]
+	return p.block(t, name) + "\n"
 }
 
 // code returns the first inline code under a heading that begins with this text.
@@ -97,17 +90,19 @@ func (p *page) value(t *testing.T, title, name string) string {
 	return p.code(t, title, name+"=")
 }
 
-// elsewhere marks a block that another test runs.
-func (p *page) elsewhere(title string, n int) { p.used[title+string(rune('0'+n))] = true }
+// elsewhere marks blocks that another test runs.
+func (p *page) elsewhere(names ...string) {
+	for _, name := range names {
+		p.used[name] = true
+	}
+}
 
-// complete fails for blocks that no test has run.
+// complete fails for shell blocks that no test has run.
 func (p *page) complete(t *testing.T) {
 	t.Helper()
-	for title, blocks := range p.blocks {
-		for n, block := range blocks {
-			if !p.used[title+string(rune('0'+n))] {
-				t.Errorf("%s: nobody ran the commands under %q:\n%s", p.path, title, block)
-			}
+	for _, block := range p.blocks {
+		if block.Info == "sh" && !p.used[block.Name] {
+			t.Errorf("%s: nobody ran the commands under %q:\n%s", p.path, block.Heading, block.Text)
 		}
 	}
 }

@@ -15,27 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// These are the positions of the shell blocks in goBackSection.
-const (
-	namesBlock = iota
-	listBlock
-	chooseBlock
-	helmRequestBlock
-	setEnvBlock
-	logBlock
-	restartOthersBlock
-	restartAllBlock
-	successBlock
-	finalSaveBlock
-)
-
-// These are the positions of the shell blocks in lossSection.
-const (
-	lossHelmBlock = iota
-	lossRestartBlock
-	lossSaveBlock
-)
-
 // dataMount is where the chart and the manifests mount a member's volume.
 const dataMount = "/var/lib/etcd"
 
@@ -49,7 +28,7 @@ func (o *operator) goBack(t *testing.T, location string) {
 	o.choose(t, snapshot, o.savePresentData(t))
 	o.request(t)
 	o.awaitReadyToRestore(t)
-	o.run(t, goBackSection, restartOthersBlock)
+	o.run(t, "back-restart-others")
 	o.checkAndSave(t)
 	o.removeRequest(t)
 	o.awaitAvailable(t)
@@ -68,9 +47,9 @@ func (o *operator) wantAutomaticRestore(t *testing.T, location string) {
 	promise := edit(t, o.manual.code(t, forecastSection, "restore from"), "LOCATION", location+"/? with 3 members")
 	lateRecord := o.manual.code(t, forecastSection, "not known")
 	expected := regexp.MustCompile("if all disks are lost: (" + promise + "|" + lateRecord + ")")
-	forecasts := o.run(t, forecastSection, 0)
+	forecasts := o.run(t, "forecasts")
 	assert.Len(t, expected.FindAllString(forecasts, -1), 3, forecasts)
-	assert.Regexp(t, "="+location+"/?\n", o.run(t, forecastSection, 1))
+	assert.Regexp(t, "="+location+"/?\n", o.run(t, "restore-location"))
 }
 
 func (o *operator) clusterID(t *testing.T) string {
@@ -84,7 +63,7 @@ func (o *operator) savePresentData(t *testing.T) string {
 	t.Helper()
 	o.suspend(t, true)
 	cluster := o.clusterID(t)
-	out := o.run(t, goBackSection, listBlock)
+	out := o.run(t, "back-list")
 	require.Contains(t, out, cluster)
 	return cluster
 }
@@ -92,9 +71,9 @@ func (o *operator) savePresentData(t *testing.T) string {
 // tryChoice ends step 1, and returns the result of the snapshot's check. The variables stay set even if that fails.
 func (o *operator) tryChoice(t *testing.T, snapshot, cluster string) (string, error) {
 	t.Helper()
-	block := strings.NewReplacer(snapshotPlaceholder, snapshot, "CLUSTER-ID", cluster).Replace(o.manual.blocks[goBackSection][chooseBlock])
+	block := strings.NewReplacer(snapshotPlaceholder, snapshot, "CLUSTER-ID", cluster).Replace(o.manual.block(t, "back-choose"))
 	o.choice, _, _ = strings.Cut(block, "\n")
-	return o.shell.paste(t, o.inShell(block))
+	return o.shell.paste(t, o.inShell(t, block))
 }
 
 func (o *operator) choose(t *testing.T, snapshot, cluster string) {
@@ -106,10 +85,10 @@ func (o *operator) choose(t *testing.T, snapshot, cluster string) {
 func (o *operator) request(t *testing.T) {
 	t.Helper()
 	if o.release == "" {
-		o.run(t, goBackSection, setEnvBlock)
+		o.run(t, "back-request-env")
 		return
 	}
-	o.run(t, goBackSection, helmRequestBlock)
+	o.run(t, "back-request-helm")
 }
 
 // awaitLog reads the last pod's log until it has the text.
@@ -117,7 +96,7 @@ func (o *operator) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	eventually(t, 5*time.Minute, o.ns+": the last pod logs "+text, func() error {
 		pause(t, 2*time.Second)
-		out, _ := o.shell.paste(t, o.script(goBackSection, logBlock)) // The command fails while the pod restarts.
+		out, _ := o.shell.paste(t, o.script(t, "back-log")) // The command fails while the pod restarts.
 		if !strings.Contains(out, text) {
 			return fmt.Errorf("the log is:\n%s", out)
 		}
@@ -135,18 +114,18 @@ func (o *operator) awaitReadyToRestore(t *testing.T) {
 // checkAndSave is step 4, up to the removal of the request.
 func (o *operator) checkAndSave(t *testing.T) {
 	t.Helper()
-	o.run(t, goBackSection, successBlock)
-	o.run(t, goBackSection, finalSaveBlock)
+	o.run(t, "back-check")
+	o.run(t, "back-save")
 	o.awaitAvailable(t)
 }
 
 func (o *operator) removeRequest(t *testing.T) {
 	t.Helper()
 	if o.release == "" {
-		o.run(t, removalSection, 1)
+		o.run(t, "remove-request-env")
 		o.suspend(t, false)
 	} else {
-		o.run(t, removalSection, 0)
+		o.run(t, "remove-request-helm")
 	}
 	o.wantNoRequest(t)
 }
@@ -174,23 +153,23 @@ func (o *operator) giveUp(t *testing.T) {
 // restoreOnEmptyVolumes follows lossSection from step 2 with the chart. The given members have damaged data.
 func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
 	t.Helper()
-	o.run(t, lossSection, lossHelmBlock)
-	o.run(t, lossSection, lossRestartBlock)
+	o.run(t, "restore-helm")
+	o.run(t, "restore-restart")
 	for _, n := range damaged {
-		zsh.succeeds(t, o.forMember(t, emptyVolumeSection, n))
+		zsh.succeeds(t, o.forMember(t, "empty-volume", n))
 	}
 	o.awaitAvailable(t)
 	require.Contains(t, logs(t, o.ns, o.podName(0)), o.manual.code(t, lossSection, "the cluster starts"))
-	o.run(t, lossSection, lossSaveBlock)
+	o.run(t, "restore-save")
 	o.upgrade(t, o.manual.value(t, lossSection, "backup.suspend"))
 	o.wantNoRequest(t)
 	o.wantNoTerminatingClaim(t)
 }
 
-// forMember returns a section's only block, for the pod with this number.
-func (o *operator) forMember(t *testing.T, title string, n int) string {
+// forMember returns a block for the pod with this number.
+func (o *operator) forMember(t *testing.T, name string, n int) string {
 	t.Helper()
-	return edit(t, o.script(title, 0), ` N=NUMBER`, fmt.Sprint(" N=", n))
+	return edit(t, o.script(t, name), ` N=NUMBER`, fmt.Sprint(" N=", n))
 }
 
 // deleteOldData deletes the kept data in a directory of one pod, whose volume is at mount. The pod must keep running.
@@ -201,7 +180,7 @@ func (o *operator) deleteOldData(t *testing.T, n int, mount, dir string) {
 	before := pods(t, o.ns)
 	require.Contains(t, must(t, "ls %s", onNode), kept)
 	others := must(t, "ls --ignore='%s*' %s", kept, onNode)
-	o.shell.succeeds(t, edit(t, o.forMember(t, oldDataSection, n), `DIR=\S+`, "DIR="+dir))
+	o.shell.succeeds(t, edit(t, o.forMember(t, "delete-old", n), `DIR=\S+`, "DIR="+dir))
 	require.Equal(t, others, must(t, "ls %s", onNode))
 	untouched(t, o.ns, before, o.podName(n))
 }

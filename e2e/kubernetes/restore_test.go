@@ -43,13 +43,13 @@ func TestGoBackWithSlips(t *testing.T) {
 		o.during(t, what, slip).keptQuorum(t)
 		require.Equal(t, before, o.clusterID(t), what)
 	}
-	refusesRestart := func() { zsh.refuses(t, o.ns, o.script(goBackSection, restartOthersBlock), failureWord) }
+	refusesRestart := func() { zsh.refuses(t, o.ns, o.script(t, "back-restart-others"), failureWord) }
 	requestIsIgnored := func() {
 		o.request(t)
 		o.awaitLog(t, o.manual.code(t, goBackSection, "is ignored"))
 		o.awaitAvailable(t)
 		refusesRestart()
-		zsh.refuses(t, o.ns, o.script(goBackSection, successBlock), failureWord)
+		zsh.refuses(t, o.ns, o.script(t, "back-check"), failureWord)
 	}
 
 	keepsEveryWrite("a mistyped file", func() {
@@ -69,7 +69,7 @@ func TestGoBackWithSlips(t *testing.T) {
 		o.choose(t, snapshot, cluster)
 		o.request(t)
 		o.awaitReadyToRestore(t)
-		zsh.refuses(t, o.ns, o.forMember(t, oldDataSection, 2), failureWord)
+		zsh.refuses(t, o.ns, o.forMember(t, "delete-old", 2), failureWord)
 
 		t.Log("Until the last pod restarts, its log is about the previous request.")
 		const strategy = "upgrade prod deploy/helm --reuse-values --set updateStrategy.type="
@@ -85,7 +85,7 @@ func TestGoBackWithSlips(t *testing.T) {
 	o.request(t)
 	o.awaitReadyToRestore(t)
 	o.save(t)
-	o.run(t, goBackSection, restartOthersBlock)
+	o.run(t, "back-restart-others")
 	o.checkAndSave(t)
 	refusesRestart()
 	o.written = inSnapshot
@@ -95,12 +95,12 @@ func TestGoBackWithSlips(t *testing.T) {
 		o.savePresentData(t)
 		o.choose(t, snapshot, cluster)
 		requestIsIgnored()
-		o.run(t, goBackSection, finalSaveBlock)
+		o.run(t, "back-save")
 		o.removeRequest(t)
 		o.awaitAvailable(t)
 	})
 	keepsEveryWrite("the old data is deleted", func() {
-		zsh.refuses(t, o.ns, edit(t, o.forMember(t, oldDataSection, 2), `DIR=\S+`, "DIR=/missing"), failureWord)
+		zsh.refuses(t, o.ns, edit(t, o.forMember(t, "delete-old", 2), `DIR=\S+`, "DIR=/missing"), failureWord)
 		o.deleteOldData(t, 2, dataMount, dataMount+"/data")
 	})
 	require.Equal(t, volumes, claims(t, o.ns))
@@ -113,7 +113,7 @@ func TestRestoreWithoutQuorum(t *testing.T) {
 	snapshot := chartLocation + "/" + o.save(t)
 	cluster := o.clusterID(t)
 	o.putMistake(t)
-	zsh.refuses(t, o.ns, o.forMember(t, emptyVolumeSection, 0), failureWord)
+	zsh.refuses(t, o.ns, o.forMember(t, "empty-volume", 0), failureWord)
 	loseVolume(t, o.ns, o.podName(2), o.podName(3), o.podName(4))
 	refused(t, o.ns, o.podName(4), 42, 5*time.Minute)
 
@@ -121,17 +121,17 @@ func TestRestoreWithoutQuorum(t *testing.T) {
 	require.Contains(t, logs(t, o.ns, o.podName(0)), cluster)
 	o.choose(t, snapshot, cluster)
 	o.request(t)
-	o.run(t, goBackSection, restartAllBlock)
+	o.run(t, "back-restart-all")
 	o.checkAndSave(t)
 	o.wantOnlyWrittenKeys(t)
 
 	t.Log("With the request still in place, one log is damaged and the other volumes are lost.")
 	o.putMistake(t)
 	o.save(t)
-	o.run(t, pauseSection, 0)
+	o.run(t, "pause")
 	must(t, "shred -n 1 -s 4096 %s/data/member/wal/*.wal", claimDir(t, o.ns, "data-"+o.podName(0)))
 	for n := 1; n < 5; n++ {
-		bash.succeeds(t, o.forMember(t, emptyVolumeSection, n))
+		bash.succeeds(t, o.forMember(t, "empty-volume", n))
 	}
 	must(t, "kubectl -n %s scale statefulset %s --replicas=5", o.ns, o.statefulSet)
 	refused(t, o.ns, o.podName(0), 44, 5*time.Minute)
@@ -168,17 +168,17 @@ func TestTerminatingClaims(t *testing.T) {
 	o := installWithBackupClaim(t, "terminating", 3)
 	const pauseRefusal = "FAILED: a pause needs"
 	o.upgrade(t, "persistence.whenScaled=Delete")
-	zsh.refuses(t, o.ns, o.script(pauseSection, 0), pauseRefusal)
+	zsh.refuses(t, o.ns, o.script(t, "pause"), pauseRefusal)
 	o.upgrade(t, "persistence.whenScaled=Retain")
 	must(t, "kubectl -n %s delete pvc data-prod-etcd-{0,1,2} --wait=false", o.ns)
-	zsh.refuses(t, o.ns, o.script(pauseSection, 0), pauseRefusal)
+	zsh.refuses(t, o.ns, o.script(t, "pause"), pauseRefusal)
 
 	o.save(t)
 	o.fill(t, 10)
 	for i := range 3 {
 		name := o.podName(i)
 		variables := fmt.Sprintf("MEMBER=$STS-%d HEALTHY=$STS-%d", i, (i+1)%3)
-		replace := edit(t, o.script("A volume is lost", 0), `MEMBER=\S+ HEALTHY=\S+`, variables)
+		replace := edit(t, o.script(t, "replace-member"), `MEMBER=\S+ HEALTHY=\S+`, variables)
 		deletePods(t, o.ns, name)
 		refused(t, o.ns, name, 42, 5*time.Minute)
 		zsh.succeeds(t, replace)

@@ -53,11 +53,11 @@ func TestRolloutWithMemberDown(t *testing.T) {
 	}
 
 	c.during(t, "the safe order", func() {
-		zsh.refuses(t, ns, inNamespace(ns, operations.blocks["A rollout while a member is down"][1]), failureWord)
-		operations.runIn(t, ns, "A rollout while a member is down", 0)
+		zsh.refuses(t, ns, inNamespace(ns, operations.block(t, "resume-rollout")), failureWord)
+		operations.runIn(t, ns, "hold-rollout")
 		applyBase(t, ns, noPausePatch+"components: [../components/heal]\n"+
 			"configMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
-		operations.runIn(t, ns, "A rollout while a member is down", 1)
+		operations.runIn(t, ns, "resume-rollout")
 		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
 	}).atLeast(t, 2, 2)

@@ -24,16 +24,11 @@ import (
 
 // These are headings of the operations page.
 const (
-	pauseSection       = "Pause the cluster"
-	renewSection       = "Renew certificates"
-	jobSection         = "Run a Job"
-	quotaSection       = "A full quota"
-	goBackSection      = "Go back to a snapshot"
-	removalSection     = "Remove the request"
-	oldDataSection     = "Delete the old data"
-	emptyVolumeSection = "Give a member an empty volume"
-	forecastSection    = "Test the restore"
-	lossSection        = "Only snapshots are left"
+	pauseSection    = "Pause the cluster"
+	quotaSection    = "A full quota"
+	goBackSection   = "Go back to a snapshot"
+	forecastSection = "Test the restore"
+	lossSection     = "Only snapshots are left"
 )
 
 const (
@@ -68,22 +63,24 @@ func newOperator(t *testing.T, c *client) *operator {
 
 // inShell returns commands for a shell that has the page's function and variables. It edits only the
 // variables, so a block that names the namespace or the StatefulSet anywhere else fails.
-func (o *operator) inShell(commands string) string {
+func (o *operator) inShell(t *testing.T, commands string) string {
+	t.Helper()
 	names := strings.NewReplacer("NS=etcd", "NS="+o.ns, "STS=etcd", "STS="+o.statefulSet, "BACKUP=etcd", "BACKUP="+o.statefulSet,
 		"RELEASE=etcd", "RELEASE="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
-	lines := []string{o.manual.blocks[jobSection][0], o.manual.blocks[goBackSection][namesBlock], o.choice, commands}
+	lines := []string{o.manual.block(t, "run-job"), o.manual.block(t, "back-names"), o.choice, commands}
 	return names.Replace(strings.Join(lines, "\n"))
 }
 
-func (o *operator) script(title string, n int) string {
-	return o.inShell(o.manual.blocks[title][n])
+func (o *operator) script(t *testing.T, name string) string {
+	t.Helper()
+	return o.inShell(t, o.manual.block(t, name))
 }
 
 func (o *operator) podName(n int) string { return fmt.Sprintf("%s-%d", o.statefulSet, n) }
 
-func (o *operator) run(t *testing.T, title string, n int) string {
+func (o *operator) run(t *testing.T, name string) string {
 	t.Helper()
-	return o.shell.succeeds(t, o.script(title, n))
+	return o.shell.succeeds(t, o.script(t, name))
 }
 
 // renewCertificates renews the production example's certificate. Each member must present it without a restart.
@@ -95,7 +92,7 @@ func (o *operator) renewCertificates(t *testing.T) {
 	renew := pagetest.Read(t, filepath.Join(source, "docs/operations.md")).Block("renew")
 	o.refusesWrongCertificates(t)
 	must(t, "cd etcd-secrets\n%s", renew)
-	zsh.succeeds(t, "cd etcd-secrets\n"+o.script(renewSection, 0))
+	zsh.succeeds(t, "cd etcd-secrets\n"+o.script(t, "update-secret"))
 	renewed := productionCertificate(t)
 	require.True(t, renewed.Leaf.NotAfter.After(old.Leaf.NotAfter), "the certificate does not expire later")
 
@@ -128,7 +125,7 @@ func (o *operator) refusesWrongCertificates(t *testing.T) {
 	for _, slip := range []string{"cp ca.key tls.key", "openssl req -x509 -key tls.key -subj /CN=other -out tls.crt"} {
 		dir := t.TempDir()
 		must(t, "cp etcd-secrets/* %[1]s\ncd %[1]s\n%s", dir, slip)
-		out, _ := zsh.paste(t, "cd "+dir+"\n"+o.script(renewSection, 0))
+		out, _ := zsh.paste(t, "cd "+dir+"\n"+o.script(t, "update-secret"))
 		require.Contains(t, out, failureWord)
 		require.Equal(t, before, must(t, version, o.ns), slip)
 	}
@@ -163,7 +160,7 @@ func (o *operator) clearQuota(t *testing.T) {
 	t.Helper()
 	o.verify(t)
 	require.ErrorIs(t, o.put(t.Context()), rpctypes.ErrNoSpace)
-	o.run(t, quotaSection, 0)
+	o.run(t, "compact")
 	o.fill(t, 10)
 	o.verify(t)
 }
@@ -173,10 +170,10 @@ func (o *operator) pauseAndResume(t *testing.T) {
 	t.Helper()
 	before := o.voters(t, 3, "", memberList{})
 	o.suspend(t, true)
-	o.run(t, pauseSection, 0)
+	o.run(t, "pause")
 	require.Empty(t, pods(t, o.ns))
 	assert.NotContains(t, must(t, "kubectl -n %s get cronjobs -o jsonpath='{.items[*].spec.suspend}'", o.ns), "false")
-	o.run(t, pauseSection, 1)
+	o.run(t, "resume")
 	o.suspend(t, false)
 	assert.Equal(t, before, o.voters(t, 3, "", memberList{}))
 	o.verify(t)
@@ -205,7 +202,7 @@ func (o *operator) wantNoTerminatingClaim(t *testing.T) {
 // save runs the backup's CronJob, and returns the new snapshot's name.
 func (o *operator) save(t *testing.T) string {
 	t.Helper()
-	return snapshotName(t, o.shell.succeeds(t, o.inShell("run_job $BACKUP")))
+	return snapshotName(t, o.shell.succeeds(t, o.inShell(t, "run_job $BACKUP")))
 }
 
 // snapshotName returns the first snapshot that a log names.
