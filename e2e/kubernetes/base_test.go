@@ -215,7 +215,7 @@ func TestBase(t *testing.T) {
 		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
-		operations.run(t, "replace-member")
+		operations.runIn(t, "etcd", "replace-member")
 		allReady(t, "etcd", 3, 2*time.Minute)
 		same(t, "etcd-2")
 		if got := etcdctl(t, "etcd", "etcd-2", "get meanwhile --print-value-only --consistency=s"); got != "written" {

@@ -63,9 +63,11 @@ func (p *page) runIn(t *testing.T, ns, name string) {
 	require.NotContains(t, must(t, "%s", inNamespace(ns, p.block(t, name))), failureWord)
 }
 
-// inNamespace rewrites a page's commands for another namespace than etcd.
+// inNamespace rewrites a page's commands for the StatefulSet etcd in a namespace.
 func inNamespace(ns, commands string) string {
-	return strings.NewReplacer("NS=etcd", "NS="+ns, "-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns).Replace(commands)
+	names := strings.NewReplacer("=NAMESPACE", "="+ns, "=STATEFULSET", "=etcd",
+		"-n etcd ", "-n "+ns+" ", "--namespace etcd", "--namespace "+ns)
+	return names.Replace(commands)
 }
 
 // snippet returns a YAML block, to which more lines can be appended.

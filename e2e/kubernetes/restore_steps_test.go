@@ -5,7 +5,6 @@ package kubernetes
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -38,17 +37,6 @@ func (o *operator) goBack(t *testing.T, location string) {
 	}
 	o.wantNoMistake(t)
 	require.Equal(t, volumes, claims(t, o.ns))
-	o.wantAutomaticRestore(t, location)
-}
-
-// wantAutomaticRestore follows forecastSection for three members.
-func (o *operator) wantAutomaticRestore(t *testing.T, location string) {
-	t.Helper()
-	promise := edit(t, o.manual.code(t, forecastSection, "restore from"), "LOCATION", location+"/? with 3 members")
-	lateRecord := o.manual.code(t, forecastSection, "not known")
-	expected := regexp.MustCompile("if all disks are lost: (" + promise + "|" + lateRecord + ")")
-	forecasts := o.run(t, "forecasts")
-	assert.Len(t, expected.FindAllString(forecasts, -1), 3, forecasts)
 	assert.Regexp(t, "="+location+"/?\n", o.run(t, "restore-location"))
 }
 
@@ -63,6 +51,7 @@ func (o *operator) savePresentData(t *testing.T) string {
 	t.Helper()
 	o.suspend(t, true)
 	cluster := o.clusterID(t)
+	o.run(t, "back-save-present")
 	out := o.run(t, "back-list")
 	require.Contains(t, out, cluster)
 	return cluster
@@ -137,11 +126,12 @@ func (o *operator) wantNoRequest(t *testing.T) {
 	require.Equal(t, "false", must(t, "kubectl -n %s get cronjob %s-backup -o jsonpath='{.spec.suspend}'", o.ns, o.statefulSet))
 }
 
-// giveUp removes the request, and deletes the pods that were waiting.
+// giveUp removes the request from the release, and deletes the pods that were waiting.
 func (o *operator) giveUp(t *testing.T) {
 	t.Helper()
 	before := pods(t, o.ns)
-	o.removeRequest(t)
+	o.shell.succeeds(t, o.script(t, "remove-request-helm")+" "+o.manual.code(t, giveUpSection, "--no-hooks"))
+	o.wantNoRequest(t)
 	for name, p := range pods(t, o.ns) {
 		if !before[name].ready() && p.Metadata.UID == before[name].Metadata.UID {
 			deletePods(t, o.ns, name)
@@ -150,9 +140,22 @@ func (o *operator) giveUp(t *testing.T) {
 	o.awaitAvailable(t)
 }
 
-// restoreOnEmptyVolumes follows lossSection from step 2 with the chart. The given members have damaged data.
-func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
+// chooseForEmptyVolumes takes step 1 of lossSection in a new shell. Step 3 must refuse until step 2 has succeeded.
+func (o *operator) chooseForEmptyVolumes(t *testing.T, snapshot string) {
 	t.Helper()
+	o.names = o.manual.block(t, "restore-names")
+	o.choice = ""
+	require.Contains(t, o.run(t, "restore-list"), filepath.Base(snapshot))
+	block := edit(t, o.manual.block(t, "restore-choose"), snapshotPlaceholder, snapshot)
+	o.shell.succeeds(t, o.inShell(t, block))
+	o.choice, _, _ = strings.Cut(block, "\n")
+	zsh.refuses(t, o.ns, o.script(t, "restore-restart"), failureWord)
+}
+
+// restoreOnEmptyVolumes follows lossSection with the chart. The given members have damaged data.
+func (o *operator) restoreOnEmptyVolumes(t *testing.T, snapshot string, damaged ...int) {
+	t.Helper()
+	o.chooseForEmptyVolumes(t, snapshot)
 	o.run(t, "restore-helm")
 	o.run(t, "restore-restart")
 	for _, n := range damaged {
@@ -161,9 +164,24 @@ func (o *operator) restoreOnEmptyVolumes(t *testing.T, damaged ...int) {
 	o.awaitAvailable(t)
 	require.Contains(t, logs(t, o.ns, o.podName(0)), o.manual.code(t, lossSection, "the cluster starts"))
 	o.run(t, "restore-save")
-	o.upgrade(t, o.manual.value(t, lossSection, "backup.suspend"))
+	o.run(t, "restore-finish-helm")
+	o.awaitAvailable(t)
 	o.wantNoRequest(t)
 	o.wantNoTerminatingClaim(t)
+}
+
+// beginRecovery returns an operator whose shell has only the names that recoverySection sets.
+func beginRecovery(t *testing.T, c *client) *operator {
+	t.Helper()
+	o := newOperator(t, c)
+	o.names = o.manual.block(t, "recovery-names")
+	return o
+}
+
+// damageLog overwrites the beginning of a member's write-ahead log.
+func (o *operator) damageLog(t *testing.T, n int) {
+	t.Helper()
+	must(t, "shred -n 1 -s 4096 %s/data/member/wal/*.wal", claimDir(t, o.ns, "data-"+o.podName(n)))
 }
 
 // forMember returns a block for the pod with this number.

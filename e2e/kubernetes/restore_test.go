@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 	"time"
@@ -44,6 +45,7 @@ func TestGoBackWithSlips(t *testing.T) {
 		require.Equal(t, before, o.clusterID(t), what)
 	}
 	refusesRestart := func() { zsh.refuses(t, o.ns, o.script(t, "back-restart-others"), failureWord) }
+	withAnotherSnapshot := func(block string) string { return edit(t, o.script(t, block), snapshot, chartLocation+"/another.db") }
 	requestIsIgnored := func() {
 		o.request(t)
 		o.awaitLog(t, o.manual.code(t, goBackSection, "is ignored"))
@@ -71,6 +73,10 @@ func TestGoBackWithSlips(t *testing.T) {
 		o.awaitReadyToRestore(t)
 		zsh.refuses(t, o.ns, o.forMember(t, "delete-old", 2), failureWord)
 
+		t.Log("A corrected request has not reached the StatefulSet.")
+		zsh.refuses(t, o.ns, withAnotherSnapshot("back-restart-others"), failureWord)
+		zsh.refuses(t, o.ns, withAnotherSnapshot("back-restart-all"), failureWord)
+
 		t.Log("Until the last pod restarts, its log is about the previous request.")
 		const strategy = "upgrade prod deploy/helm --reuse-values --set updateStrategy.type="
 		helm(t, o.ns, strategy+"OnDelete,restoreInPlace.snapshot="+snapshot+"x")
@@ -88,6 +94,7 @@ func TestGoBackWithSlips(t *testing.T) {
 	o.run(t, "back-restart-others")
 	o.checkAndSave(t)
 	refusesRestart()
+	zsh.refuses(t, o.ns, withAnotherSnapshot("back-check"), failureWord)
 	o.written = inSnapshot
 	o.wantOnlyWrittenKeys(t)
 
@@ -118,8 +125,10 @@ func TestRestoreWithoutQuorum(t *testing.T) {
 	refused(t, o.ns, o.podName(4), 42, 5*time.Minute)
 
 	o.suspend(t, true)
+	require.Contains(t, o.run(t, "back-list"), path.Base(snapshot))
 	require.Contains(t, logs(t, o.ns, o.podName(0)), cluster)
 	o.choose(t, snapshot, cluster)
+	zsh.refuses(t, o.ns, o.script(t, "back-restart-all"), failureWord)
 	o.request(t)
 	o.run(t, "back-restart-all")
 	o.checkAndSave(t)
@@ -129,14 +138,14 @@ func TestRestoreWithoutQuorum(t *testing.T) {
 	o.putMistake(t)
 	o.save(t)
 	o.run(t, "pause")
-	must(t, "shred -n 1 -s 4096 %s/data/member/wal/*.wal", claimDir(t, o.ns, "data-"+o.podName(0)))
+	o.damageLog(t, 0)
 	for n := 1; n < 5; n++ {
 		bash.succeeds(t, o.forMember(t, "empty-volume", n))
 	}
 	must(t, "kubectl -n %s scale statefulset %s --replicas=5", o.ns, o.statefulSet)
 	refused(t, o.ns, o.podName(0), 44, 5*time.Minute)
 
-	o.restoreOnEmptyVolumes(t, 0)
+	o.restoreOnEmptyVolumes(t, snapshot, 0)
 	o.voters(t, 5, "", memberList{})
 	o.wantOnlyWrittenKeys(t)
 }
@@ -156,10 +165,28 @@ func TestRestoreSingleMember(t *testing.T) {
 
 	o.fill(t, 10)
 	must(t, "kubectl -n %s delete pvc data-%s --wait=false", o.ns, o.podName(0))
-	o.suspend(t, true)
-	o.choose(t, chartLocation+"/"+o.save(t), "")
-	o.restoreOnEmptyVolumes(t)
+	o.restoreOnEmptyVolumes(t, chartLocation+"/"+o.save(t))
 	o.wantOnlyWrittenKeys(t)
+}
+
+// TestGoBackBeforeAuthentication restores a snapshot that has no users. The last step must close the cluster again.
+func TestGoBackBeforeAuthentication(t *testing.T) {
+	t.Parallel()
+	o := installWithBackupClaim(t, "before-auth", 1)
+	snapshot := chartLocation + "/" + o.save(t)
+	cluster := o.clusterID(t)
+	helm(t, o.ns, "upgrade prod deploy/helm --reuse-values --wait --set jobs.scaleDown=always "+withAuth(t, o.ns))
+	o.awaitAvailable(t)
+	needsUser(t, o.ns, o.podName(0))
+
+	o.suspend(t, true)
+	o.choose(t, snapshot, cluster)
+	o.request(t)
+	o.checkAndSave(t)
+	o.wantOnlyWrittenKeys(t) // This client has no password.
+	o.removeRequest(t)
+	o.awaitAvailable(t)
+	needsUser(t, o.ns, o.podName(0))
 }
 
 // TestTerminatingClaims follows docs/upgrading.md after the claims were deleted under running pods.

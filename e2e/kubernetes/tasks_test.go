@@ -24,11 +24,13 @@ import (
 
 // These are headings of the operations page.
 const (
-	pauseSection    = "Pause the cluster"
-	quotaSection    = "A full quota"
-	goBackSection   = "Go back to a snapshot"
-	forecastSection = "Test the restore"
-	lossSection     = "Only snapshots are left"
+	pauseSection       = "Pause the cluster"
+	quotaSection       = "A full quota"
+	goBackSection      = "Go back to a snapshot"
+	giveUpSection      = "Give up a restore in place"
+	recoverySection    = "The quorum is lost"
+	emptyVolumeSection = "Give a member an empty volume"
+	lossSection        = "Only snapshots are left"
 )
 
 const (
@@ -50,6 +52,8 @@ type operator struct {
 	container   string // runs etcdinit
 	release     string // is empty without etcdinit's chart
 	hasDefrag   bool   // The release has a second CronJob.
+	// names is the block with which the present task sets its variables.
+	names string
 	// choice is the page's line that sets SNAPSHOT and CLUSTER, once the operator has pasted it.
 	choice string
 	// reconnect returns a new client. It is set if the client logs in with a password.
@@ -58,16 +62,17 @@ type operator struct {
 
 func newOperator(t *testing.T, c *client) *operator {
 	t.Helper()
-	return &operator{client: c, manual: read(t, operationsPage), shell: bash, statefulSet: "etcd", container: "etcdinit"}
+	manual := read(t, operationsPage)
+	return &operator{client: c, manual: manual, names: manual.block(t, "back-names"), shell: bash, statefulSet: "etcd", container: "etcdinit"}
 }
 
 // inShell returns commands for a shell that has the page's function and variables. It edits only the
 // variables, so a block that names the namespace or the StatefulSet anywhere else fails.
 func (o *operator) inShell(t *testing.T, commands string) string {
 	t.Helper()
-	names := strings.NewReplacer("NS=etcd", "NS="+o.ns, "STS=etcd", "STS="+o.statefulSet, "BACKUP=etcd", "BACKUP="+o.statefulSet,
-		"RELEASE=etcd", "RELEASE="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
-	lines := []string{o.manual.block(t, "run-job"), o.manual.block(t, "back-names"), o.choice, commands}
+	names := strings.NewReplacer("=NAMESPACE", "="+o.ns, "=STATEFULSET", "="+o.statefulSet, "=CRONJOB", "="+o.statefulSet+"-backup",
+		"=HELM-RELEASE", "="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
+	lines := []string{o.manual.block(t, "run-job"), o.names, o.choice, commands}
 	return names.Replace(strings.Join(lines, "\n"))
 }
 
