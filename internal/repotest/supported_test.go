@@ -10,6 +10,7 @@ func TestSupportedVersionsNameThePinnedTools(t *testing.T) {
 	enterRoot(t)
 	page := read(t, "docs/versions.md")
 	for file, before := range map[string]string{
+		"etcd-3.5.6/go.mod": "etcd/server/v3 v",
 		"etcd-3.5/go.mod":   "etcd/server/v3 v",
 		"etcd-3.6/go.mod":   "etcd/server/v3 v",
 		"etcd-3.7/go.mod":   "etcd/server/v3 v",
