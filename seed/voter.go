@@ -17,21 +17,6 @@ func WasVoter(st *State) (bool, error) {
 	return slices.Contains(known, uint64(st.MemberID)), err
 }
 
-// Voters returns the voters of st.Members without those that raft has never known. etcdctl 3.4 leaves
-// the old members in the database when it restores a snapshot, and etcd ignores them up to 3.5.
-// Voters may read the whole log, and writes nothing.
-func Voters(st *State) ([]Member, error) {
-	voters := slices.DeleteFunc(slices.Clone(st.Members), func(m Member) bool { return m.IsLearner })
-	if st.StorageVersion != "" { // from 3.6 on, etcd itself takes the members from the database
-		return voters, nil
-	}
-	known, hasFile, err := raftVoters(st)
-	if err != nil || !hasFile || !slices.Contains(known, uint64(st.MemberID)) {
-		return voters, err
-	}
-	return slices.DeleteFunc(voters, func(m Member) bool { return !slices.Contains(known, uint64(m.ID)) }), nil
-}
-
 // raftVoters returns the members that the log or a .snap file has as voters at any time, and whether
 // an intact .snap file was found.
 func raftVoters(st *State) (known []uint64, hasFile bool, err error) {
