@@ -150,10 +150,10 @@ func TestQuorumRecoveryLeavesARestoreInPlaceAlone(t *testing.T) {
 	_, err := RunIfNeeded(t.Context(), Options{Node: n.config(t, labTime), OldCluster: of.ClusterID})
 	require.ErrorAs(t, err, new(*SkippedError))
 
-	preview, err := Request{Cluster: of.ClusterID}.Preview(time.Now(), n.config(t, 0).Etcd)
+	preview, err := Request{Cluster: of.ClusterID}.Preview(time.Now(), Options{Node: n.config(t, 0)})
 	require.NoError(t, err)
 	assert.Contains(t, preview, "would finish")
-	_, err = Request{Cluster: 0xc0ffee}.Preview(time.Now(), n.config(t, 0).Etcd)
+	_, err = Request{Cluster: 0xc0ffee}.Preview(time.Now(), Options{Node: n.config(t, 0)})
 	assert.ErrorAs(t, err, new(*SkippedError))
 }
 

@@ -17,6 +17,25 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
+// readMembers reads the old members. It returns a *SkippedError for a cluster of one whose settings name more
+// members. Such clusters can share their ID, as those that a package starts do, and each would restore alone.
+func (s *namedSnapshot) readMembers(state *seed.State) error {
+	if err := s.readLog(state); err != nil {
+		return err
+	}
+	// The database may have members from before a restore by etcdctl 3.4, see seed.Voters.
+	unknownToRaft := func(m seed.Member) bool { return !m.IsLearner && !slices.Contains(s.position.Voters, m.ID.String()) }
+	members := slices.DeleteFunc(slices.Clone(s.members), unknownToRaft)
+	s.started = restore.Recorded{Members: members, Version: s.version}.Started()
+	peers := &s.Node.Discovery
+	storedAlone := state.Kind == seed.Valid && len(s.started) == 1
+	listedWithOthers := peers.FromInitialCluster() && peers.Size > 1
+	if storedAlone && listedWithOthers && state.Rebirth == "" {
+		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", peers.Size)}
+	}
+	return nil
+}
+
 // CheckPlan lets no member be left out, because those that are left out could run the old cluster again.
 func (s *namedSnapshot) CheckPlan(plan *seed.Plan) error {
 	omitted := restore.Omitted(s.started, plan.Members)

@@ -48,6 +48,12 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 	case state.Kind == seed.Valid && r.OldCluster != 0 && state.ClusterID != r.OldCluster:
 		return nil, &SkippedError{"this member already belongs to another cluster, " + state.ClusterID.String()}
 	}
+	// A refusal would stop this member even if no recovery is needed.
+	attempt := newRun(r)
+	if err := attempt.checkNoMounts(); err != nil && !attempt.isDryRun() {
+		exit.Describe(err).Warn(r.Node.Log)
+		return nil, &SkippedError{"the old data cannot be moved aside"}
+	}
 
 	// The time limit ends with the choice, because a large database takes long to copy.
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -36,9 +36,11 @@ func (q Request) HoldsAt(now time.Time) bool { return q.checkTime(now) == nil }
 
 // Preview describes what a start would do with the request, and writes nothing. The error is a
 // *SkippedError if the request does not apply.
-func (q Request) Preview(now time.Time, etcd *etcdconf.Config) (string, error) {
+func (q Request) Preview(now time.Time, o Options) (string, error) {
+	etcd := o.Node.Etcd
 	state, err := q.inspect(now, etcd)
-	if exit.IsSeed(err, seed.Busy) { // A running etcd locks its database, but its log can be read.
+	running := exit.IsSeed(err, seed.Busy)
+	if running { // A running etcd locks its database, but its log can be read.
 		if inLog, logErr := seed.Identify(etcd.DataDir, etcd.WALDir); logErr == nil {
 			state = &seed.State{Kind: seed.Valid, ClusterID: inLog.ClusterID, Self: &seed.Member{ID: inLog.MemberID}}
 			err = q.check(now, state)
@@ -47,11 +49,20 @@ func (q Request) Preview(now time.Time, etcd *etcdconf.Config) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	source := &namedSnapshot{run: newRun(o), request: q}
+	if err := source.checkNoMounts(); err != nil {
+		return "", err
+	}
 	if state.Rebirth != "" {
 		if made := committedOrigin(state); made != nil {
 			err = q.checkCommit(made)
 		}
 		return "would finish the restore in place to which this member has committed", err
+	}
+	if state.Kind == seed.Valid && !running {
+		if err := source.readMembers(state); err != nil {
+			return "", err
+		}
 	}
 	text := fmt.Sprintf("would restore %s in place over cluster %s, once all members have restarted with the request",
 		q.Snapshot.Name, q.Cluster)

@@ -96,6 +96,13 @@ func (r *run) replaceData(ctx context.Context, old *seed.State, source dataSourc
 	if err != nil {
 		return nil, err
 	}
+	if err = r.checkNoMounts(); err != nil {
+		if !r.isDryRun() {
+			return nil, err
+		}
+		exit.Describe(err).Warn(r.Node.Log) // The other members still need the report of this disk.
+	}
+	r.warnOfLinks()
 	if old.Rebirth != "" {
 		if finished, err := r.resume(source, within, wal); finished || err != nil {
 			return &agent.Result{}, err
