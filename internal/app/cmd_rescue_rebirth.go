@@ -47,7 +47,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if err != nil {
 		return exit.Usage(err)
 	}
-	r.WithDiscovery = func(source string) string {
+	r.Quorum.WithDiscovery = func(source string) string {
 		words := a.invocation(c, fixcmd.EtcdStart{}).Words(fixcmd.Setting{Name: "discovery", Value: source})
 		return strings.Join(words, " ")
 	}
@@ -63,7 +63,7 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 			return exit.UsageWithHints("rescue --rebirth needs --old-cluster ID",
 				"run it with --dry-run on all nodes first; that prints each member's data, what may be lost, and the ID")
 		}
-		r.AtLeast, err = parseAtLeast(o.atLeast)
+		r.Quorum.AtLeast, err = parseAtLeast(o.atLeast)
 		if err != nil {
 			return exit.Usage(err)
 		}
@@ -74,11 +74,11 @@ func (a *app) runRebirth(c *cli.Context, o *rescueOptions) error {
 	if findErr != nil {
 		exit.Describe(findErr).Warn(a.log)
 	} else { // The version also decides which damage a start refuses.
-		r.EtcdPath = etcdPath
+		r.Quorum.EtcdPath = etcdPath
 		r.EtcdVersion = launch.Program{Path: etcdPath, Environ: a.Environ, Log: a.log}.Version(c.Context)
 	}
 	var survey recovery.Survey
-	r.OnSurvey = func(left recovery.Survey) {
+	r.Quorum.OnSurvey = func(left recovery.Survey) {
 		a.progress.Clear()
 		survey = left
 		if !a.jsonOutput {

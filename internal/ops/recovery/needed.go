@@ -16,6 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -39,7 +40,7 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 	case err != nil:
 		return nil, err
 	case state.Rebirth != "":
-		if made := committedOrigin(state); made != nil && isInPlace(made) {
+		if made := committedOrigin(state); made != nil && restore.IsInPlace(made) {
 			return nil, &SkippedError{"this member has committed to a restore in place"}
 		}
 		return Run(ctx, r)
@@ -62,9 +63,9 @@ func runIfNeeded(ctx context.Context, r Options) (*agent.Result, error) {
 	if r.Node.Timeout > 0 {
 		limit := time.AfterFunc(r.Node.Timeout, func() { cancel(late) })
 		defer limit.Stop()
-		r.onChosen = func() { limit.Stop() }
+		r.Quorum.onChosen = func() { limit.Stop() }
 	}
-	r.ifNeeded = true
+	r.Quorum.ifNeeded = true
 	r.Node.Timeout = 0
 	result, err := runOnceStopped(ctx, r, state)
 	if err != nil && errors.Is(context.Cause(ctx), late) {

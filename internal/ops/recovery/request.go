@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -120,7 +121,7 @@ func (q Request) checkDisk(disk *seed.State) error {
 // checkCommit leaves any commit but that of this request to the ordinary start, which refuses it.
 func (q Request) checkCommit(made *seed.Rebirth) error {
 	switch {
-	case made == nil, !isInPlace(made):
+	case made == nil, !restore.IsInPlace(made):
 		return &SkippedError{"this member has committed to a quorum recovery"}
 	case made.Of.ClusterID != q.Cluster:
 		return &SkippedError{

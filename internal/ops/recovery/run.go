@@ -35,14 +35,20 @@ type Options struct {
 	// AgreeOnBump makes Bump a target, as in restore.Config.
 	AgreeOnBump bool
 
-	// These are as in agent.Config, for a run that is part of a member's start.
+	InPlace InPlaceOptions
+	Quorum  QuorumOptions
+}
+
+// InPlaceOptions are as in agent.Config, because a restore in place is a part of a member's start.
+type InPlaceOptions struct {
 	VersionTyped bool
 	CheckSeeding func(context.Context) error
 	Handoff      handoff.Options
 	Report       string
+}
 
-	// The other fields are for a quorum recovery.
-
+// QuorumOptions are the settings that only a quorum recovery has.
+type QuorumOptions struct {
 	// AtLeast is the end of the newest log that the operator has seen. Older data is refused,
 	// because a disk is then missing. The zero value accepts any data.
 	AtLeast seed.Past
@@ -119,8 +125,9 @@ func (r *run) replaceData(ctx context.Context, old *seed.State, source dataSourc
 		etcd.InitialCluster = "" // It may be stale, and etcd does not read it once there is data.
 	}
 	cfg := agent.Config{
-		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion, VersionTyped: r.VersionTyped,
-		CheckSeeding: r.CheckSeeding, Handoff: r.Handoff, Report: r.Report, IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
+		Node: r.Node, Owner: r.Owner, RequireMark: r.RequireMark, EtcdVersion: r.EtcdVersion,
+		VersionTyped: r.InPlace.VersionTyped, CheckSeeding: r.InPlace.CheckSeeding, Handoff: r.InPlace.Handoff, Report: r.InPlace.Report,
+		IfRunning: decision.Refuse, Quorum: agent.QuorumAll,
 		Restore: &restore.Config{Source: source, Bump: r.Bump, AgreeOnBump: r.AgreeOnBump, ReadOnly: r.isDryRun()},
 	}
 	cfg.Etcd = &etcd
@@ -147,9 +154,6 @@ func committedOrigin(old *seed.State) *seed.Rebirth {
 	}
 	return recoveredFrom(seeded)
 }
-
-// isInPlace reports whether a seed is that of a restore in place. A quorum recovery has its data from a member.
-func isInPlace(made *seed.Rebirth) bool { return made.Of.MemberID == 0 }
 
 // resume continues a run that has committed here. If its seed is released, only the renames are left.
 func (r *run) resume(source dataSource, within, wal string) (finished bool, err error) {

@@ -90,3 +90,6 @@ func (fixedSource) Recovery() *diagnosis.Recovery { return nil }
 func (f fixedSource) Choose(context.Context, Peers) (Choice, error) {
 	return Choice{Snapshot: f.snapshot}, nil
 }
+
+// IsInPlace reports whether a seed's origin is a restore in place. A quorum recovery has its data from a member.
+func IsInPlace(origin *seed.Rebirth) bool { return origin.Of.MemberID == 0 }
