@@ -147,7 +147,9 @@ func TestQuorumRecoveryLeavesARestoreInPlaceAlone(t *testing.T) {
 	n.bindAgain(t, newest, &seed.Past{ClusterID: of.ClusterID}, rosterOf(t, inner))
 	ended, _ := n.runRecovery(t, of, labTime)
 	exittest.WantRefusal(t, <-ended, exit.Unsafe, "rebirth-unfinished", "an unfinished restore in place")
-	_, err := RunIfNeeded(t.Context(), Options{Node: n.config(t, labTime), OldCluster: of.ClusterID})
+	_, err := Run(t.Context(), Options{Node: n.config(t, labTime)})
+	exittest.WantRefusal(t, err, exit.Unsafe, "rebirth-unfinished", "an unfinished restore in place")
+	_, err = RunIfNeeded(t.Context(), Options{Node: n.config(t, labTime), OldCluster: of.ClusterID})
 	require.ErrorAs(t, err, new(*SkippedError))
 
 	preview, err := Request{Cluster: of.ClusterID}.Preview(time.Now(), Options{Node: n.config(t, 0)})
