@@ -43,12 +43,14 @@ func (r *run) checkNoMounts() error {
 		}
 		e.Commands = []string{command}
 	case filepath.Join(member, "wal"):
-		hint := "stop etcd here, mount that volume outside of the data directory for good, and set wal-dir to its new path"
+		e.Hints = []string{
+			"stop etcd here, mount that volume outside of the data directory for good, and set wal-dir to its new path",
+			"with systemd, add that path to the unit's RequiresMountsFor= and ReadWritePaths=",
+		}
 		if log := filepath.Join(seeded, "member", "wal"); exists(log) {
-			hint += ". Before you unmount it, run:"
+			e.Hints = append(e.Hints, "this member has already committed, so run this before you unmount the volume:")
 			e.Commands = []string{"mv " + shell.Word(log) + " " + shell.Word(filepath.Join(mount, filepath.Base(filepath.Dir(seeded))))}
 		}
-		e.Hints = []string{hint}
 	default:
 		e.Hints = []string{"stop etcd here, copy what is mounted there with cp -a, remove the mount for good, and put the copy in its place"}
 	}
@@ -96,7 +98,11 @@ func (r *run) moveDownCommand(recoveryDir string) (string, error) {
 	}
 	target := shell.Word(filepath.Join(volume, "member"))
 	steps := []string{"mkdir -m 700 " + target}
-	if uid, gid, known := fsaccess.OwnerOf(filepath.Join(volume, "snap")); known {
+	uid, gid, known := fsaccess.OwnerOf(filepath.Join(volume, "snap"))
+	if !known {
+		uid, gid, known = fsaccess.OwnerOf(volume)
+	}
+	if known {
 		steps = append(steps, fmt.Sprintf("chown %d:%d %s", uid, gid, target))
 	}
 	if exists(recoveryDir) {

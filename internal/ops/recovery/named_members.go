@@ -27,13 +27,16 @@ func (s *namedSnapshot) readMembers(state *seed.State) error {
 	unknownToRaft := func(m seed.Member) bool { return !m.IsLearner && !slices.Contains(s.position.Voters, m.ID.String()) }
 	members := slices.DeleteFunc(slices.Clone(s.members), unknownToRaft)
 	s.started = restore.Recorded{Members: members, Version: s.version}.Started()
-	peers := &s.Node.Discovery
 	storedAlone := state.Kind == seed.Valid && len(s.started) == 1
-	listedWithOthers := peers.FromInitialCluster() && peers.Size > 1
-	if storedAlone && listedWithOthers && state.Rebirth == "" {
-		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", peers.Size)}
+	if storedAlone && s.isListedWithOthers() && state.Rebirth == "" {
+		size := s.Node.Discovery.Size
+		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", size)}
 	}
 	return nil
+}
+
+func (s *namedSnapshot) isListedWithOthers() bool {
+	return s.Node.Discovery.FromInitialCluster() && s.Node.Discovery.Size > 1
 }
 
 // CheckPlan lets no member be left out, because those that are left out could run the old cluster again.

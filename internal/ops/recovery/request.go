@@ -70,6 +70,9 @@ func (q Request) Preview(now time.Time, o Options) (string, error) {
 	if state.Kind == seed.Empty {
 		text += ", if another member has that cluster's data"
 	}
+	if running && source.isListedWithOthers() {
+		text += ", unless that cluster has only one member"
+	}
 	return text, nil
 }
 
