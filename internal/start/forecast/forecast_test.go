@@ -39,6 +39,11 @@ func TestForecast(t *testing.T) {
 			n.Stored[last].IsLearner = true
 			n.Snapshot.Members[last].Name = ""
 		}
+		storedLocalhost = func(n *Node) {
+			n.Self.PeerURLs = []string{"http://localhost:2380"}
+			n.Stored[0] = n.Self
+			n.Snapshot.Members[0] = n.Self
+		}
 		noPeerURL = func(n *Node) {
 			n.Entry.PeerURLs = []string{"http://localhost:2380"}
 			n.Configured = []seed.Member{n.Entry}
@@ -92,6 +97,9 @@ func TestForecast(t *testing.T) {
 		"two members":                  {"ab", "ab", changes{replaces}, wait, "start an empty cluster with 2 members", "", ""},
 		"one member":                   {"a", "a", changes{restores}, restored1, restored1, "", ""},
 		"one member, existing":         {"a", "a", changes{restores, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
+		"one moved member":             {"a", "a", changes{restores, storedLocalhost}, restored1, restored1, "", ""},
+		"one moved member, existing":   {"a", "a", changes{restores, storedLocalhost, existing}, wait, wait, RestoreMembersDiffer, "--size 1"},
+		"one moved member, size 1":     {"a", "a", changes{restores, storedLocalhost, existing, size(1)}, restored1, restored1, "", ""},
 		"clusters of one":              {"a", "abc", nil, wait, empty3, UnjoinedMembers, "--if-running=join"},
 		"shrunk to one":                {"a", "abc", changes{removed(2)}, wait, empty3, "", ""},
 		"tolerated mistake":            {"abc", "a", changes{replaces, mistake}, replace, "stop (20)", "", ""},
