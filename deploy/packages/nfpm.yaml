@@ -40,18 +40,10 @@ contents:
 - {src: "${STAGE}/completion.fish", dst: /usr/share/fish/vendor_completions.d/etcdinit.fish, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
 - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/site-functions/_etcdinit, expand: true, packager: rpm, file_info: {mode: 0644}}
+- {src: "${STAGE}/manual", dst: /usr/share/doc/etcdinit, type: tree}
 - {src: "${STAGE}/copyright", dst: /usr/share/doc/etcdinit/copyright, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/changelog.gz", dst: /usr/share/doc/etcdinit/changelog.gz, expand: true, file_info: {mode: 0644}}
 - {src: "${STAGE}/lintian", dst: /usr/share/lintian/overrides/etcdinit, expand: true, packager: deb, file_info: {mode: 0644}}
-- {src: deploy/systemd/README.md, dst: /usr/share/doc/etcdinit/README.systemd.md, file_info: {mode: 0644}}
-- {src: docs/install-systemd.md, dst: /usr/share/doc/etcdinit/install-systemd.md, file_info: {mode: 0644}}
-- {src: docs/troubleshooting.md, dst: /usr/share/doc/etcdinit/troubleshooting.md, file_info: {mode: 0644}}
-- {src: docs/operations.md, dst: /usr/share/doc/etcdinit/operations.md, file_info: {mode: 0644}}
-- {src: docs/upgrading.md, dst: /usr/share/doc/etcdinit/upgrading.md, file_info: {mode: 0644}}
-- {src: docs/backup.md, dst: /usr/share/doc/etcdinit/backup.md, file_info: {mode: 0644}}
-- {src: docs/backup-reference.md, dst: /usr/share/doc/etcdinit/backup-reference.md, file_info: {mode: 0644}}
-- {src: docs/flags.md, dst: /usr/share/doc/etcdinit/flags.md, file_info: {mode: 0644}}
-- {src: docs/hosts, dst: /usr/share/doc/etcdinit/hosts, type: tree}
 # What the manual installs is outside /usr/share/doc, which minimized systems leave out.
 - {src: deploy/hosts, dst: /usr/share/etcdinit/hosts, type: tree}
 - {src: deploy/systemd/debian, dst: /usr/share/etcdinit/examples/debian, type: tree}

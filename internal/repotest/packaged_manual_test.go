@@ -1,0 +1,43 @@
+package repotest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
+)
+
+// The packages have all of docs. Each link leads to an installed page, or to another file of the repository.
+func TestLinksOfPackagedManual(t *testing.T) {
+	lengthy.Skip(t)
+	enterRoot(t)
+	root, err := filepath.Abs(".")
+	require.NoError(t, err)
+	manual := t.TempDir()
+	out, err := exec.CommandContext(t.Context(), "go", "run", "./tools/genmanual", "v1.2.3", manual).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	assert.Contains(t, read(t, "deploy/packages/nfpm.yaml"), `/manual", dst: /usr/share/doc/etcdinit, type: tree}`)
+	for _, name := range files(t) {
+		if installed, inDocs := strings.CutPrefix(name, "docs/"); inDocs {
+			assert.FileExists(t, filepath.Join(manual, installed))
+		}
+	}
+
+	t.Chdir(manual)
+	checkLinks(t, files(t))
+	repositoryLink := regexp.MustCompile(`/blob/v1\.2\.3/([^#)]+)`)
+	for _, name := range files(t) {
+		for _, match := range repositoryLink.FindAllStringSubmatch(read(t, name), -1) {
+			_, err := os.Stat(filepath.Join(root, match[1]))
+			require.NoError(t, err, name)
+			assert.NotRegexp(t, `^docs/`, match[1], name)
+		}
+	}
+}
