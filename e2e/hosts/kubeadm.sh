@@ -99,7 +99,47 @@ start_kubelet() {
 		kubelet_settings
 		printf '%s\n' 'enableServer: false' 'authentication: {webhook: {enabled: false}}' 'authorization: {mode: AlwaysAllow}' "cgroupRoot: /$lab-$1"
 	} >"$dir/$1/tree/srv/kubelet.yaml"
-	sh_on "$1" "setsid -f kubelet --config /srv/kubelet.yaml --hostname-override $(name_of "$1") >/srv/kubelet.log 2>&1"
+	cat >"$dir/$1/tree/etc/systemd/system/kubelet.service" <<-END
+		[Service]
+		ExecStart=/usr/bin/kubelet -v=2 --config /srv/kubelet.yaml --hostname-override $(name_of "$1") \$API_FLAG
+		StandardOutput=truncate:/srv/kubelet.log
+	END
+	sh_on "$1" 'systemctl daemon-reload; systemctl start kubelet'
+}
+
+# boot_without_api N...: boot them with kubelets that wait for their node's API server, as kubeadm's do. None runs.
+boot_without_api() {
+	local n
+	for n in "$@"; do
+		cat >"$dir/$n/tree/srv/kubeconfig" <<-END
+			current-context: node
+			contexts: [{name: node, context: {cluster: node}}]
+			clusters: [{name: node, cluster: {server: "https://192.0.2.$n:6443"}}]
+		END
+		boot "$n"
+	done
+	for n in "$@"; do
+		until_ok 90 "the boot of machine $n" on "$n" systemctl is-active multi-user.target
+		prepare_node "$n" etcd
+		sh_on "$n" 'systemctl set-environment API_FLAG=--kubeconfig=/srv/kubeconfig; systemctl start kubelet'
+	done
+	for n in "$@"; do until_ok 120 "the pod on machine $n" on "$n" sh -c 'ctr -n k8s.io containers ls | grep localhost/etcd'; done
+}
+
+# stop_ignored_pods N...: their kubelets have seen the changed manifest, and keep the old pod. The page's block stops it.
+stop_ignored_pods() {
+	local n
+	for n in "$@"; do
+		until_ok 60 "the refusal of the kubelet on machine $n" on "$n" grep "skipping delete because sources aren't ready" /srv/kubelet.log
+		sh_on "$n" "$(commands kubelet)"
+		[ ! -s "$dir/last" ] || fail "machine $n: the block for the kubelet prints: $(cat "$dir/last")"
+	done
+}
+
+# api_returns N...: their kubelets follow the manifests again, as they do once they have reached an API server.
+api_returns() {
+	local n
+	for n in "$@"; do sh_on "$n" 'systemctl unset-environment API_FLAG; systemctl restart kubelet'; done
 }
 
 # control_plane: one node after kubeadm init, and two that have joined as learners.
@@ -166,13 +206,17 @@ all_disks() {
 	[ "$(cluster_id "${machines[0]}")" != "$id" ] || fail "the restored cluster has the old ID"
 }
 
-# lost_quorum: two disks are lost, and the page's commands keep a write that no snapshot has.
+# lost_quorum: after a power cut, two nodes boot with new disks. The page's commands keep a write that no snapshot has.
 lost_quorum() {
 	local n old newest dry_run
 	put unsaved
+	power_off "${machines[@]}"
+	for n in "${machines[@]:1}"; do find "$dir/$n/tree/var/lib/etcd" -mindepth 1 -delete; done
+	boot_without_api "${machines[@]}"
+	for n in "${machines[@]}"; do until_ok 120 "the peer port of machine $n" on "$n" sh -c "ss -Hltn 'sport = :2380' | grep ."; done
 	sh_every "$(block "$page" stop)"
+	stop_ignored_pods "${machines[@]}"
 	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
-	for n in "${machines[@]:1}"; do sh_on "$n" 'find /var/lib/etcd -mindepth 1 -delete'; done
 	dry_run=$(block "$page" dry-run)
 	sh_every "$dry_run"
 	saw_as_on_page 'no data'
@@ -184,6 +228,7 @@ lost_quorum() {
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
+	api_returns "${machines[@]}"
 }
 
 # stop_pods N...: move the manifests out, and wait for etcd's end.
@@ -211,23 +256,28 @@ await_restore() {
 }
 
 # go_back_without_quorum: the first node has an empty disk and lists only itself, and the second has a damaged database.
+# Both have booted during the outage.
 go_back_without_quorum() {
 	local n request removal first=${machines[0]} second=${machines[1]}
 	save before-the-outage
 	choose_snapshot
 	refused "$first" "$(backup_commands aside)"
-	stop_pods "$first" "$second"
+	stop_pods "$first"
 	sh_on "$first" "$(backup_commands aside)"
-	sh_on "$second" 'truncate -s 8192 /var/lib/etcd/member/snap/db'
-	for n in "$first" "$second"; do sh_on "$n" 'mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'; done
+	power_off "$first" "$second"
+	mv "$dir/$first/tree/etc/kubernetes/"{etcd.yaml,manifests/}
+	truncate -s 8192 "$dir/$second/tree/var/lib/etcd/member/snap/db"
+	boot_without_api "$first" "$second"
 
 	request=$(filled "$(commands request)")
 	for n in "$first" "$second"; do
 		sh_on "$n" "$(commands dry-run | grep ^members=); $(with_argument 'ETCDINIT_DISCOVERY="$members"' "$request")"
+		stop_ignored_pods "$n"
 	done
 	sh_on "${machines[2]}" "$request"
 	await_restore
 	went_back before-the-outage
+	api_returns "$first" "$second"
 	removal=$(with_argument ETCDINIT_DISCOVERY- "$(commands remove-request)")
 	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$removal"; done
 	sh_every '! grep -E "IN_PLACE|DISCOVERY" /etc/kubernetes/manifests/etcd.yaml'
@@ -349,9 +399,9 @@ with_kubeadm() {
 	all_disks upgraded
 	step "$page: kubeadm has applied the patch, and the cluster is restored with lists of one"
 	lost_quorum
-	step "$page: recovered from one disk, with the etcd of the image"
+	step "$page: recovered from one disk after a boot without the API, with the etcd of the image"
 	go_back_without_quorum
-	step "$page: gone back with an empty first node and a damaged database"
+	step "$page: gone back after a boot without the API, with an empty first node and a damaged database"
 	go_back_from_s3
 	step "$page: gone back to an encrypted snapshot in S3, after giving up once"
 	late_volume

@@ -137,13 +137,18 @@ start_machines() {
 	for n in "${machines[@]}"; do until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running; done
 }
 
-stop_machines() {
+# power_off N...: cut the power of these machines.
+power_off() {
 	local n
-	for n in "${machines[@]}"; do
+	for n in "$@"; do
 		pkill -KILL -P "${booted[$n]}" || true
 		wait "${booted[$n]}" || true
 		unset "booted[$n]"
 	done
+}
+
+stop_machines() {
+	power_off "${machines[@]}"
 	machines=()
 }
 
@@ -225,11 +230,13 @@ choose_snapshot() {
 	sh_on "$first" "$(filled "$choose")"
 }
 
-# backup_commands BLOCK: the commands of backup.md, with kubeadm's user and data directory on that kind.
+# backup_commands BLOCK: the commands of backup.md. kubeadm's page has some of its own, and another data directory.
 backup_commands() {
-	local edits=''
-	[ "$kind" != kubeadm ] || edits='s|runuser -u etcd -- ||; s|/var/lib/etcd/default|/var/lib/etcd|'
-	block docs/backup.md "$1" | sed "$edits"
+	case $kind/$1 in
+	kubeadm/save | kubeadm/choose) commands "$1" ;;
+	kubeadm/*) block docs/backup.md "$1" | sed 's|/var/lib/etcd/default|/var/lib/etcd|' ;;
+	*) block docs/backup.md "$1" ;;
+	esac
 }
 
 # filled COMMANDS: the commands with the chosen snapshot and the old cluster's ID.
@@ -258,7 +265,7 @@ lab_root "$root"
 mkdir "$dir/base"
 tar -C "$dir/base" -xpf "$root"
 tools/packages "$dir/packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
-for name in troubleshooting.md operations.md backup.md hosts/kubeadm.md examples/exec/etcd.service; do
+for name in troubleshooting.md operations.md backup.md security.md hosts/kubeadm.md design/restore.md examples/exec/etcd.service; do
 	dpkg-deb -c "$dir"/packages/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
 done
 lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
