@@ -24,11 +24,15 @@ func TestPlainURLOnlyIfTLSGetsNoAnswer(t *testing.T) {
 
 	pair, err := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
 	require.NoError(t, err)
-	deny := func(any, grpc.ServerStream) error { return rpctypes.ErrGRPCPermissionDenied }
-	server := grpc.NewServer(grpc.Creds(credentials.NewServerTLSFromCert(&pair)), grpc.UnknownServiceHandler(deny))
-	denying := listenAt(t, "127.0.0.1:0")
-	go server.Serve(denying)
-	defer server.Stop()
+	serve := func(handler grpc.StreamHandler) (url string) {
+		server := grpc.NewServer(grpc.Creds(credentials.NewServerTLSFromCert(&pair)), grpc.UnknownServiceHandler(handler))
+		listener := listenAt(t, "127.0.0.1:0")
+		go server.Serve(listener)
+		t.Cleanup(server.Stop)
+		return "https://" + listener.Addr().String()
+	}
+	denying := serve(func(any, grpc.ServerStream) error { return rpctypes.ErrGRPCPermissionDenied })
+	slow := serve(func(any, grpc.ServerStream) error { return context.DeadlineExceeded })
 
 	plain := listenAt(t, "127.0.0.1:0")
 	defer serveStatus(plain, 1)()
@@ -37,19 +41,23 @@ func TestPlainURLOnlyIfTLSGetsNoAnswer(t *testing.T) {
 	for _, tt := range []struct {
 		name, tlsURL string
 		closed       bool
+		opens        bool // The TLS port opens when the plain one is tried.
 		want         string
 	}{
 		{name: "TLS answers", tlsURL: working, want: working},
-		{name: "TLS refuses the user", tlsURL: "https://" + denying.Addr().String()},
+		{name: "TLS refuses the user", tlsURL: denying},
+		{name: "TLS connects, but the request times out", tlsURL: slow},
 		{name: "the TLS port is closed", tlsURL: working, closed: true, want: plainURL},
+		{name: "the member starts between the two requests", tlsURL: working, closed: true, opens: true, want: working},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var triedPlain atomic.Bool
 			access := Access{CAFile: files.CAFile, CertFile: files.CertFile, KeyFile: files.KeyFile}
 			access.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				opened := tt.opens && triedPlain.Load()
 				if addr == plain.Addr().String() {
 					triedPlain.Store(true)
-				} else if tt.closed {
+				} else if tt.closed && !opened {
 					return nil, syscall.ECONNREFUSED
 				}
 				return new(net.Dialer).DialContext(ctx, network, addr)
