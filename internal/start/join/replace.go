@@ -157,7 +157,7 @@ func (t *Tracker) trackTraffic(ctx context.Context) Cause {
 	quiet := make(map[link]bool)
 	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
 	for _, sender := range lost {
-		for voter, contact := range t.askContacts(ctx, sender.ID) {
+		for voter, contact := range t.askContacts(ctx, sender.ID).byVoter {
 			l := link{voter, sender.ID}
 			traffic[l] = contact
 			quiet[l] = t.trackQuiet(l, contact.Received)

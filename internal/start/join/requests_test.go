@@ -96,7 +96,24 @@ func TestMetricsCountForTheVoterThatTheyName(t *testing.T) {
 				return routedCluster{f, tt.routes}, nil
 			}
 			a.poll(t)
-			assert.Equal(t, tt.want, a.askContacts(t.Context(), clustertest.LearnerID))
+			assert.Equal(t, tt.want, a.askContacts(t.Context(), clustertest.LearnerID).byVoter)
 		})
 	}
+}
+
+// filteredCluster serves metrics without etcd_server_id.
+type filteredCluster struct{ *clustertest.Fake }
+
+func (c filteredCluster) Peers(context.Context, string) (map[types.ID]etcdclient.Contact, error) {
+	return c.Contacts, nil
+}
+
+func TestUnnamedMetricsShowOnlyThatAMemberRuns(t *testing.T) {
+	a, f := lostVoter(t)
+	a.in.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return filteredCluster{f}, nil }
+	a.poll(t)
+	assert.Equal(t, NoMetrics, a.trackTraffic(t.Context()).Kind)
+
+	f.Contacts[clustertest.LearnerID] = etcdclient.Contact{Connected: true}
+	assert.Equal(t, LearnerConnected, a.trackOwnLearner(t.Context()).Kind)
 }
