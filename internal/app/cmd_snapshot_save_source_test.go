@@ -30,6 +30,7 @@ func TestRefusingSourceStopsAllButASaveOnAMember(t *testing.T) {
 	out := run(exit.Done, save, withData)
 	assert.Contains(t, out, "saved ")
 	assert.Contains(t, out, "401 Unauthorized")
+	assert.Contains(t, run(exit.Done, save, slices.Concat(withData, []string{"--endpoints", clientURL})), "401 Unauthorized")
 
 	assert.Contains(t, run(exit.Config, save, withoutData), "401 Unauthorized")
 	assert.Contains(t, run(exit.Config, save, []string{"--endpoints", clientURL}), "401 Unauthorized")
