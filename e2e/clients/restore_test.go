@@ -111,10 +111,10 @@ func (l *life) lastPrimary() (primary *lab.Host) {
 // restoreEtcd removes the state "existing" for the restore, because with a discovery source it forbids that too.
 func (l *life) restoreEtcd() {
 	for _, h := range l.hosts {
-		l.servers[h].Kill()
 		h.Write("etcd.yaml", strings.ReplaceAll(h.Read("etcd.yaml"), existingState, ""))
 	}
 	for _, h := range l.members() {
+		l.servers[h].Kill()
 		require.NoError(l.t, os.CopyFS(h.Path("backups"), os.DirFS(l.operator.Path("backups"))))
 		l.start(h, "--restore-snapshot=backups", "--replace-after=0s") // this machine may have just booted
 	}
