@@ -1,6 +1,6 @@
 // Command genmanual writes the manual of the packages: all of docs, and the pages for deployments, plugins and
 // discovery sources. The pages of docs move to the top folder, so it rewrites the links. A link to any other
-// file leads to the repository. Run it in the project's root:
+// file leads to the repository. Run it in the project's root, with a DIR that exists:
 //
 //	go run ./tools/genmanual VERSION DIR
 package main
@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"strings"
 )
@@ -39,6 +38,11 @@ func write(version, dir string) error {
 	if err != nil {
 		return err
 	}
+	output, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer output.Close()
 	for source, installed := range files {
 		content, err := os.ReadFile(source)
 		if err != nil {
@@ -47,11 +51,10 @@ func write(version, dir string) error {
 		if path.Ext(source) == ".md" {
 			content = []byte(files.rewriteLinks(source, string(content), version))
 		}
-		target := filepath.Join(dir, installed)
-		if err := os.MkdirAll(filepath.Dir(target), 0o700); err != nil {
+		if err := output.MkdirAll(path.Dir(installed), 0o700); err != nil {
 			return err
 		}
-		if err := os.WriteFile(target, content, 0o600); err != nil {
+		if err := output.WriteFile(installed, content, 0o600); err != nil {
 			return err
 		}
 	}
