@@ -13,9 +13,9 @@ import (
 
 // destroysOnKubernetes reports whether commands can delete a claim, data, a member or several pods.
 func destroysOnKubernetes(commands string) bool {
-	client := regexp.MustCompile(`\b(kubectl|helm) `)
+	client := regexp.MustCompile(`\b(kubectl|helm|run_job) `)
 	restartOfOnePod := regexp.MustCompile(`(?m)delete pod \w+-\d( &&)?$`)
-	destruction := regexp.MustCompile(` (delete|uninstall|scale) |members? remove|rm -r|restoreInPlace.cluster|recovery.oldCluster`)
+	destruction := regexp.MustCompile(` (delete|uninstall|scale) |members? remove|rm -r|--compact|restoreInPlace.cluster|recovery.oldCluster`)
 	return client.MatchString(commands) && destruction.MatchString(restartOfOnePod.ReplaceAllString(commands, ""))
 }
 
