@@ -26,6 +26,14 @@ import (
 // address is where the manager listens, in the host's own network namespace.
 const address = "127.0.0.1:1"
 
+// systemdRun is the host's systemd-run. It knows only the form "--pipe -p EnvironmentFile=FILE COMMAND".
+const systemdRun = `#!/bin/sh -ea
+test "$1 $2" = '--pipe -p'
+. "${3#EnvironmentFile=}"
+shift 3
+eval "$*"
+`
+
 // client is the host's systemctl and journalctl. It sends its name and its arguments to the manager.
 const client = `#!/bin/sh
 exec curl --silent --fail-with-body --data-urlencode "arguments=$*" http://` + address + "/${0##*/}\n"
@@ -41,8 +49,8 @@ type Manager struct {
 	timers      map[string]bool     // whether each is active
 }
 
-// Install replaces the systemctl and journalctl of a host, which must have its own /usr, /etc, /run and /var/lib.
-// All services get these variables, as with DefaultEnvironment=.
+// Install replaces the systemctl, journalctl and systemd-run of a host, which must have its own /usr, /etc,
+// /run and /var/lib. All services get these variables, as with DefaultEnvironment=.
 func Install(tb testing.TB, host *lab.Host, environment ...string) *Manager {
 	tb.Helper()
 	m := &Manager{
@@ -52,6 +60,8 @@ func Install(tb testing.TB, host *lab.Host, environment ...string) *Manager {
 	host.Write("systemctl", client)
 	host.MustRun("install", "systemctl", "/usr/bin/")
 	host.MustRun("install", "systemctl", "/usr/bin/journalctl")
+	host.Write("systemd-run", systemdRun)
+	host.MustRun("install", "systemd-run", "/usr/bin/")
 	listener := host.Listen(address)
 	go func() {
 		_ = http.Serve(listener, http.HandlerFunc(m.handle)) // It ends when the test closes the listener.
