@@ -136,6 +136,22 @@ stop_ignored_pods() {
 	done
 }
 
+# add_neighbour N: another static pod in kube-system whose container is named etcd.
+add_neighbour() {
+	cat >"$dir/$1/tree/etc/kubernetes/manifests/events.yaml" <<-END
+		apiVersion: v1
+		kind: Pod
+		metadata: {name: etcd-events, namespace: kube-system}
+		spec: {hostNetwork: true, containers: [{name: etcd, image: "$pause_image"}]}
+	END
+}
+
+# neighbour_container N: the ID of that container, if it runs.
+neighbour_container() {
+	local filter='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.name"~=events'
+	on "$1" ctr -n k8s.io tasks ls -q | grep -Fx "$(on "$1" ctr -n k8s.io containers ls -q "$filter")"
+}
+
 # api_returns N...: their kubelets follow the manifests again, as they do once they have reached an API server.
 api_returns() {
 	local n
@@ -208,11 +224,14 @@ all_disks() {
 
 # lost_quorum: after a power cut, two nodes boot with new disks. The page's commands keep a write that no snapshot has.
 lost_quorum() {
-	local n old newest dry_run
+	local n old newest dry_run neighbour first=${machines[0]}
 	put unsaved
 	power_off "${machines[@]}"
 	for n in "${machines[@]:1}"; do find "$dir/$n/tree/var/lib/etcd" -mindepth 1 -delete; done
+	add_neighbour "$first"
 	boot_without_api "${machines[@]}"
+	until_ok 120 "the neighbour" neighbour_container "$first"
+	neighbour=$(cat "$dir/last")
 	for n in "${machines[@]}"; do until_ok 120 "the peer port of machine $n" on "$n" sh -c "ss -Hltn 'sport = :2380' | grep ."; done
 	sh_every "$(block "$page" stop)"
 	stop_ignored_pods "${machines[@]}"
@@ -228,6 +247,8 @@ lost_quorum() {
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
+	[ "$(neighbour_container "$first")" = "$neighbour" ] || fail "the recovery has stopped another etcd"
+	rm "$dir/$first/tree/etc/kubernetes/manifests/events.yaml"
 	api_returns "${machines[@]}"
 }
 
