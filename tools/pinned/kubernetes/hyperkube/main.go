@@ -1,5 +1,5 @@
-// Command hyperkube is the Kubernetes control plane, the kubelet, kube-proxy
-// and kubectl in one binary, so that the end-to-end tests link Kubernetes once.
+// Command hyperkube is the Kubernetes control plane, the kubelet and kube-proxy
+// in one binary, so that the end-to-end tests link Kubernetes once.
 // It acts as the program that its own name, or else its first argument, says.
 package main
 
@@ -15,8 +15,6 @@ import (
 	_ "k8s.io/component-base/logs/json/register"
 	_ "k8s.io/component-base/metrics/prometheus/clientgo"
 	_ "k8s.io/component-base/metrics/prometheus/version"
-	kubectl "k8s.io/kubectl/pkg/cmd"
-	cmdutil "k8s.io/kubectl/pkg/cmd/util"
 	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
 	controllers "k8s.io/kubernetes/cmd/kube-controller-manager/app"
 	proxy "k8s.io/kubernetes/cmd/kube-proxy/app"
@@ -31,7 +29,6 @@ func main() {
 		"kube-scheduler":          func() *cobra.Command { return scheduler.NewSchedulerCommand() },
 		"kubelet":                 func() *cobra.Command { return kubelet.NewKubeletCommand(context.Background()) },
 		"kube-proxy":              proxy.NewProxyCommand,
-		"kubectl":                 kubectl.NewDefaultKubectlCommand,
 	}
 	name := filepath.Base(os.Args[0])
 	program, ok := programs[name]
@@ -42,13 +39,8 @@ func main() {
 		}
 	}
 	if !ok {
-		fmt.Fprintln(os.Stderr, "usage: hyperkube kube-apiserver|kube-controller-manager|kube-scheduler|kubelet|kube-proxy|kubectl [flags]")
+		fmt.Fprintln(os.Stderr, "usage: hyperkube kube-apiserver|kube-controller-manager|kube-scheduler|kubelet|kube-proxy [flags]")
 		os.Exit(2)
 	}
-	command := program()
-	if name == "kubectl" {
-		cmdutil.CheckErr(cli.RunNoErrOutput(command))
-		return
-	}
-	os.Exit(cli.Run(command))
+	os.Exit(cli.Run(program()))
 }
