@@ -111,12 +111,13 @@ func claimDir(t *testing.T, ns, name string) string {
 
 // TestDrillKustomize runs the README's kustomization and commands, with a real S3 server.
 func TestDrillKustomize(t *testing.T) {
+	inParallel(t, 3)
 	const ns = "drill"
 	readme := read(t, "deploy/kubernetes/README.md")
 	namespace(t, ns)
 	s3 := startS3(t)
 	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_REGION=us-east-1 AWS_ENDPOINT_URL=%s >s3.env",
-		s3Key, s3Secret, s3Endpoint)
+		s3Key, s3Secret, s3.EndpointURL())
 	readme.runIn(t, ns, "backup-secret")
 	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "backup-kustomization"))
 	dir := kustomization(t, ns, text+everyMinute)
@@ -151,7 +152,7 @@ func TestDrillKustomize(t *testing.T) {
 
 // TestDrillKustomizeVolume saves encrypted snapshots to a claim as user 1000, with one container for each member.
 func TestDrillKustomizeVolume(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "drill-volume"
 	namespace(t, ns)
 	volume := sharedClaim(t, ns, "etcd-backup")
@@ -199,9 +200,10 @@ transformers: [../parameters]
 // TestDrillChart saves to S3 with authentication on. The release is uninstalled, too, so that only the
 // bucket and the user's Secrets are left.
 func TestDrillChart(t *testing.T) {
+	inParallel(t, 3)
 	const ns = "drill-chart"
 	namespace(t, ns)
-	startS3(t)
+	s3Endpoint := startS3(t).EndpointURL().String()
 	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
 		ns, s3Key, s3Secret)
 	install := "install etcd deploy/helm " + withAuth(t, ns) + " --set backup.enabled=true,backup.restore=true,backup.schedule='* * * * *' " +
@@ -217,7 +219,7 @@ func TestDrillChart(t *testing.T) {
 
 // TestDrillChartVolume saves to a claim as user 1000. A claim that has lost its directory is not taken for an empty one.
 func TestDrillChartVolume(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "drill-chart-volume"
 	namespace(t, ns)
 	volume := sharedClaim(t, ns, "backups")

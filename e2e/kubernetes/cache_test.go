@@ -4,13 +4,27 @@ package kubernetes
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 )
 
-// TestLatePodUnderCache starts the last pod only when the cache has an answer without it.
-func TestLatePodUnderCache(t *testing.T) {
+// TestUnderDNSCache has the tests that need the cluster's DNS cache. Beside the longest, the node has room
+// for one of the others at a time.
+func TestUnderDNSCache(t *testing.T) {
 	withDNSCache(t)
+	ownVolumes(t)
+	var running sync.WaitGroup
+	running.Go(func() { t.Run("own life", testOwnLife) })
+	t.Run("cloned volumes", testClonedVolumes)
+	t.Run("late pod", testLatePod)
+	t.Run("own chart", testOwnChart)
+	t.Run("rollout", testRollout)
+	running.Wait()
+}
+
+// testLatePod starts the last pod only when the cache has an answer without it.
+func testLatePod(t *testing.T) {
 	const ns = "cache-late"
 	namespace(t, ns)
 	dir := kustomization(t, ns, "namespace: "+ns+"\nresources: [../base]\ntransformers: [../parameters]\n")
@@ -26,25 +40,21 @@ func TestLatePodUnderCache(t *testing.T) {
 	c.verify(t)
 }
 
-// TestRolloutUnderCache replaces the pods one by one while DNS still has their old addresses, and while a client writes.
-func TestRolloutUnderCache(t *testing.T) {
-	withDNSCache(t)
+// testRollout replaces the pods one by one while DNS still has their old addresses, and while a client writes.
+func testRollout(t *testing.T) {
 	t.Run("base", func(t *testing.T) {
-		t.Parallel()
 		const ns = "cache-base"
 		namespace(t, ns)
 		applyBase(t, ns, "")
 		keepsWriting(t, ns, rolloutRestart)
 	})
 	t.Run("chart", func(t *testing.T) {
-		t.Parallel()
 		const ns = "cache-chart"
 		namespace(t, ns)
 		helm(t, ns, "install etcd deploy/helm")
 		keepsWriting(t, ns, rolloutRestart)
 	})
 	t.Run("evictions with a delayed probe", func(t *testing.T) {
-		t.Parallel()
 		const ns = "cache-evictions"
 		namespace(t, ns)
 		helm(t, ns, "install etcd deploy/helm --set readinessInitialDelaySeconds=30")

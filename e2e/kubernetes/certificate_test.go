@@ -74,7 +74,7 @@ func (s certificateSpec) createSecret(t *testing.T, ns string, ca *certtest.CA) 
 // TestChartCertificates runs the chart with authentication and its own Certificate, which has no common name.
 // A client with the manual's Certificate writes through a node port, also after a member is replaced.
 func TestChartCertificates(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "chart-certificates"
 	namespace(t, ns)
 	ca := certtest.NewCA(t, "etcd CA")

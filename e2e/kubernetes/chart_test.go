@@ -78,7 +78,7 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 // TestChartUpgrade upgrades a release of the chart 1.0.0. With the same image, no member restarts
 // for that. The new values work afterwards.
 func TestChartUpgrade(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "upgrade"
 	namespace(t, ns)
 	helm(t, ns, "install etcd "+earlierChart(t, "1.0.0")+" "+healQuickly)
@@ -109,7 +109,7 @@ func TestChartUpgrade(t *testing.T) {
 
 // TestChartUpgradeWithAuth upgrades a release of the chart 1.1.0, whose pods gain a container.
 func TestChartUpgradeWithAuth(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "upgrade-auth"
 	namespace(t, ns)
 	sharedClaim(t, ns, "backups")
@@ -132,7 +132,7 @@ func TestChartUpgradeWithAuth(t *testing.T) {
 
 // TestChartAuth changes the members of a cluster with authentication, while a client writes.
 func TestChartAuth(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 5)
 	const ns = "auth"
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm "+healQuickly+" "+withAuth(t, ns))
@@ -175,7 +175,7 @@ func TestChartAuth(t *testing.T) {
 // TestChartFewerMembers lowers members from three to one, which ends the quorum unless etcd removes
 // the two before their pods go.
 func TestChartFewerMembers(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "fewer"
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm "+healQuickly)

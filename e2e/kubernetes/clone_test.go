@@ -10,11 +10,10 @@ import (
 	"time"
 )
 
-// TestClonedVolumes starts copies of all volumes in another namespace while the original is stopped. The new
+// testClonedVolumes starts copies of all volumes in another namespace while the original is stopped. The new
 // pods have no DNS records yet, and no original member answers.
-func TestClonedVolumes(t *testing.T) {
+func testClonedVolumes(t *testing.T) {
 	const original, clone = "original", "clone"
-	withDNSCache(t)
 	namespace(t, original)
 	namespace(t, clone)
 	applyBase(t, original, "")

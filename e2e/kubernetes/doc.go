@@ -3,6 +3,7 @@
 // CoreDNS on this machine, in a network namespace. run.sh starts it; the tests
 // have the build tag kubernetes.
 //
-// A test may run in parallel if it has a namespace of its own, needs no S3 server, and changes neither
-// the nodes nor DNS.
+// A test may run in parallel if it has a namespace of its own, and changes neither the first node nor
+// the DNS cache. It then begins with a function of parallel_test.go. A test that needs the cache goes
+// into TestUnderDNSCache.
 package kubernetes

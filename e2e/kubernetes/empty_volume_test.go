@@ -13,6 +13,7 @@ import (
 // TestEmptyVolume damages two logs of three, and pastes the block for every member. The survivor must keep its
 // volume, so that a quorum recovery has every write.
 func TestEmptyVolume(t *testing.T) {
+	inManualNamespace(t)
 	const ns = "etcd" // Default names would select this cluster.
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm"+noPause)
@@ -78,7 +79,7 @@ func TestEmptyVolumeOfLostNode(t *testing.T) {
 
 // TestEmptyVolumeWhileExecWaits has a member that waits in etcd's container, because its peers never start.
 func TestEmptyVolumeWhileExecWaits(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "exec-waits"
 	namespace(t, ns)
 	must(t, "kubectl -n %s create quota one-pod --hard=pods=1", ns)

@@ -12,11 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOwnLife takes StatefulSets through both of their pages, under a DNS cache and while a client writes.
+// testOwnLife takes StatefulSets through both of their pages, under a DNS cache and while a client writes.
 // The subtests mostly wait, so all of them run at once, whatever -test.parallel is.
-func TestOwnLife(t *testing.T) {
-	withDNSCache(t)
-	ownVolumes(t)
+func testOwnLife(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { t.Run("srv", lifeFromSRV) })
 	running.Go(func() { t.Run("shell", lifeWithShellAndHook) })

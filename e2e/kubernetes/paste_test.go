@@ -33,7 +33,7 @@ func (s shell) paste(t *testing.T, commands string) (string, error) {
 	words := strings.Fields(string(s))
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	_, cmd.Dir = work(t)
-	cmd.Env = append(cmd.Environ(), "PS1=", "PS2=")
+	cmd.Env = append(cmd.Environ(), pathVariable(t), "PS1=", "PS2=")
 	cmd.Stdin = strings.NewReader(commands + "\nexit\n")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // zsh must not read from the developer's terminal.
 	cmd.WaitDelay = 5 * time.Second

@@ -32,7 +32,7 @@ func installWithBackupClaim(t *testing.T, ns string, size int) *operator {
 
 // TestGoBackWithSlips makes an operator's mistakes. After each, the cluster has every write, or exactly the snapshot.
 func TestGoBackWithSlips(t *testing.T) {
-	t.Parallel()
+	firstInParallel(t, 3)
 	o := installWithBackupClaim(t, "slips", 3)
 	o.shell = zsh
 	volumes := claims(t, o.ns)
@@ -115,7 +115,7 @@ func TestGoBackWithSlips(t *testing.T) {
 
 // TestRestoreWithoutQuorum restores five members twice: in place with two volumes, and then without a usable volume.
 func TestRestoreWithoutQuorum(t *testing.T) {
-	t.Parallel()
+	firstInParallel(t, 5)
 	o := installWithBackupClaim(t, "no-quorum", 5)
 	snapshot := chartLocation + "/" + o.save(t)
 	cluster := o.clusterID(t)
@@ -152,8 +152,8 @@ func TestRestoreWithoutQuorum(t *testing.T) {
 
 // TestRestoreSingleMember goes back, and then follows docs/upgrading.md for a claim that is Terminating.
 func TestRestoreSingleMember(t *testing.T) {
-	t.Parallel()
-	o := installWithBackupClaim(t, "single", 1)
+	inParallel(t, 1)
+	o := installWithBackupClaim(t, "restore-single", 1)
 	snapshot := chartLocation + "/" + o.save(t)
 	o.putMistake(t)
 	o.choose(t, snapshot, o.savePresentData(t))
@@ -171,7 +171,7 @@ func TestRestoreSingleMember(t *testing.T) {
 
 // TestGoBackBeforeAuthentication restores a snapshot that has no users. The last step must close the cluster again.
 func TestGoBackBeforeAuthentication(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 1)
 	o := installWithBackupClaim(t, "before-auth", 1)
 	snapshot := chartLocation + "/" + o.save(t)
 	cluster := o.clusterID(t)
@@ -191,7 +191,7 @@ func TestGoBackBeforeAuthentication(t *testing.T) {
 
 // TestTerminatingClaims follows docs/upgrading.md after the claims were deleted under running pods.
 func TestTerminatingClaims(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	o := installWithBackupClaim(t, "terminating", 3)
 	const pauseRefusal = "FAILED: a pause needs"
 	o.upgrade(t, "persistence.whenScaled=Delete")

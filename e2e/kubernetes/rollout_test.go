@@ -23,7 +23,7 @@ func oneDown(t *testing.T, ns string) (*client, memberList) {
 
 // TestRolloutWithMemberDown shows why the manual has a safe order, and then follows that order.
 func TestRolloutWithMemberDown(t *testing.T) {
-	t.Parallel()
+	inParallel(t, 3)
 	const ns = "rollout"
 	operations := read(t, operationsPage)
 	namespace(t, ns)
@@ -65,6 +65,7 @@ func TestRolloutWithMemberDown(t *testing.T) {
 
 // TestChartRolloutWithMemberDown: the chart refuses the upgrade, and the safe order gets it through.
 func TestChartRolloutWithMemberDown(t *testing.T) {
+	inParallel(t, 3)
 	t.Run("Helm 3", chartRolloutWithMemberDown)
 	t.Run("Helm 4", func(t *testing.T) {
 		useHelm4(t)

@@ -70,8 +70,8 @@ fi
 export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
-# A node with two cores has room for the CPU requests of four tests.
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.parallel 4 -test.timeout "${ETCDINIT_K8S_TIMEOUT:-100m}" "$@" &
+# The tests themselves wait for room on the node (parallel_test.go).
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.parallel 100 -test.timeout "${ETCDINIT_K8S_TIMEOUT:-100m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status

@@ -44,6 +44,7 @@ spec:
         - --listen-metrics-urls=http://0.0.0.0:8080
         - --auto-compaction-retention=1h
         - --enable-pprof
+        resources: {requests: {cpu: 50m}} # without a request, a busy node gives etcd almost no CPU
         readinessProbe:
           httpGet: {path: /readyz, port: 8080}
           periodSeconds: 2
