@@ -14,11 +14,17 @@ cd "$(dirname "$0")/../.."
 tools=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}
 # shellcheck source=e2e/systemd/lab.sh
 . e2e/systemd/lab.sh
+second_lab= # the process of the lab that runs beside this one
 finish() {
-	trap - EXIT INT TERM
+	trap - EXIT
+	trap '' INT TERM
 	local n
 	if [ "$1" != 0 ]; then
 		for n in "${machines[@]}"; do on "$n" journalctl --no-pager >"$dir/$n/journal" 2>&1 || true; done
+	fi
+	if [ -n "$second_lab" ]; then
+		kill "$second_lab" 2>/dev/null || true
+		wait "$second_lab" || true
 	fi
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
@@ -27,10 +33,14 @@ finish() {
 	fi
 	exit "$1"
 }
-trap 'finish $?' EXIT
-trap 'finish 130' INT
-trap 'finish 143' TERM
+set_traps() {
+	trap 'finish $?' EXIT
+	trap 'finish 130' INT
+	trap 'finish 143' TERM
+}
+set_traps
 ran=$dir/ran
+packages=$dir/packages
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
 # shellcheck source=e2e/hosts/units.sh
@@ -129,7 +139,7 @@ start_machines() {
 	for n in "${machines[@]}"; do
 		machine "$n"
 		mkdir -p "$dir/$n/tree/srv/etcdinit/dist"
-		cp -r "$dir/packages" "$dir/$n/tree/srv/etcdinit/dist/"
+		cp -r "$packages" "$dir/$n/tree/srv/etcdinit/dist/"
 		cp "$tools/etcd-3.6/etcdctl" "$dir/$n/tree/opt/"
 		echo 'path-exclude=/usr/share/doc/*' >"$dir/$n/tree/etc/dpkg/dpkg.cfg.d/excludes"
 		boot "$n"
@@ -259,21 +269,41 @@ went_back() {
 	done
 }
 
+# run_kinds KIND...: test these kinds, one after another.
+run_kinds() {
+	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
+	for kind in "$@"; do
+		page=docs/hosts/README.md
+		[ "$kind" != kubeadm ] || page=docs/hosts/kubeadm.md
+		"with_$kind"
+		stop_machines
+	done
+}
+
 step "build"
 root=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
 lab_root "$root"
 mkdir "$dir/base"
 tar -C "$dir/base" -xpf "$root"
-tools/packages "$dir/packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
+tools/packages "$packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
 for name in troubleshooting.md operations.md backup.md security.md hosts/kubeadm.md design/restore.md examples/exec/etcd.service; do
-	dpkg-deb -c "$dir"/packages/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
+	dpkg-deb -c "$packages"/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
 done
-lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
 
-for kind in ${ETCDINIT_HOSTS_ONLY:-debian kubespray autobase kubeadm procedures}; do
-	page=docs/hosts/README.md
-	[ "$kind" != kubeadm ] || page=docs/hosts/kubeadm.md
-	"with_$kind"
-	stop_machines
-done
-[ -n "${ETCDINIT_HOSTS_ONLY-}" ] || complete docs/hosts/kubeadm.md # TestReadmeCommandsAreRun covers the other page.
+if [ -n "${ETCDINIT_HOSTS_ONLY-}" ]; then
+	# shellcheck disable=SC2086 # a kind each
+	run_kinds $ETCDINIT_HOSTS_ONLY
+	exit 0
+fi
+
+# kubeadm takes about as long as all other kinds, and mostly waits for its kubelets.
+(
+	new_lab
+	set_traps
+	run_kinds kubeadm
+) &
+second_lab=$!
+run_kinds debian kubespray autobase procedures
+wait "$second_lab"
+second_lab=
+complete docs/hosts/kubeadm.md # TestReadmeCommandsAreRun covers the other page.

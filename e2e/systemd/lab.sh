@@ -6,8 +6,13 @@
 # shellcheck shell=bash
 
 suite=e2e/$(basename "$(dirname "$0")")
-lab=etcdinit-sd-$$
-dir=$(mktemp -d "${TMPDIR:-/var/tmp}/$lab-XXXXXX")
+
+# new_lab: give this shell or subshell a lab of its own.
+new_lab() {
+	lab=etcdinit-sd-$BASHPID
+	dir=$(mktemp -d "${TMPDIR:-/var/tmp}/$lab-XXXXXX")
+}
+new_lab
 base_root=$dir/base # the common root of new machines
 declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
