@@ -24,6 +24,10 @@ help: ## list the targets
 build: ## bin/etcdinit for this machine, static and stripped
 	tools/compile -o bin/etcdinit ./cmd/etcdinit
 
+# These are the settings of tools/compile and .ci/run, so that all share one build cache.
+test quick: export CGO_ENABLED ?= 0
+test quick: export GOFLAGS += -trimpath
+
 .PHONY: test
 test: ## the unit tests
 	$(GO) test ./...
