@@ -330,6 +330,7 @@ func (c *cluster) share(a, b *lab.Host) {
 // TestVolumeLost: the log has its own volume, and one of the two is lost. Before the disk is
 // bound, it just gets another ID; afterwards nothing is changed.
 func TestVolumeLost(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []string{"data", "wal"} {
 		t.Run(lost+", prepared", func(t *testing.T) {
 			t.Parallel()

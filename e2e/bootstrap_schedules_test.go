@@ -37,6 +37,7 @@ func (c *cluster) leadsTo(m1 *lab.Host) *lab.Zone {
 // as with a replaced VM or a pod that was deleted by force. Both machines run init, and etcd
 // on each as soon as it may start.
 func TestTwoDisksOfOne(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name, version string
 		split         bool // resolvers differ for a while: each m1 is seen by one other member

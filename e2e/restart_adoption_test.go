@@ -17,6 +17,7 @@ import (
 // records' names by the printed command, one member after the other. Then it works like any
 // other cluster: a lost disk is replaced, a node joins, and its clients change to TLS.
 func TestAdoption(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3.4", lab.Newest} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
