@@ -3,7 +3,7 @@ package exit
 // Reason is the short name of an error's cause. Programs rely on it, so it never changes.
 type Reason string
 
-// The reasons. docs/troubleshooting.md has the cause and the fix of each.
+// The reasons. docs/troubleshooting.md explains each.
 const (
 	ReasonAccess                      Reason = "access"
 	ReasonAddressStored               Reason = "address-stored"
