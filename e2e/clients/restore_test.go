@@ -94,11 +94,17 @@ func (l *life) restore() {
 
 // lastPrimary returns the node that has most recently logged that it leads. Each line begins with its time.
 func (l *life) lastPrimary() (primary *lab.Host) {
-	leading := l.printed("the leader with the lock")
+	messages := []string{
+		l.printed("the leader with the lock"),
+		// If etcd is lost just after a failover, the new primary has logged only one of these.
+		l.printed("promoted self to leader"),
+		l.printed("acquired session lock as a leader"),
+	}
+	leading := regexp.MustCompile(strings.Join(messages, "|"))
 	var newest string
 	for i, daemon := range l.patroni.daemons {
 		for line := range strings.Lines(daemon.Log()) {
-			if strings.Contains(line, leading) && line > newest {
+			if leading.MatchString(line) && line > newest {
 				newest = line
 				primary = l.patroni.nodes[i]
 			}
