@@ -212,7 +212,7 @@ func TestDrillChart(t *testing.T) {
 	drill(t, ns, rootPassword, func() {
 		helm(t, ns, "uninstall etcd")
 		destroyMembers(t, ns)
-		helm(t, ns, install+" --set "+read(t, "deploy/helm/README.md").value(t, "Disasters", "backup.allowEmpty"))
+		helm(t, ns, install+" --set "+read(t, recoveryPage).value(t, reinstallSection, "backup.allowEmpty"))
 	})
 	needsUser(t, ns, "etcd-0")
 }

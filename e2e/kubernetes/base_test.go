@@ -13,7 +13,7 @@ import (
 // of the manual.
 func TestBase(t *testing.T) {
 	install, readme := read(t, "docs/install-kubernetes.md"), read(t, "deploy/kubernetes/README.md")
-	operations := read(t, operationsPage)
+	troubleshooting := read(t, troubleshootingPage)
 	forget(t, "etcd")
 	step := func(name string, f func(t *testing.T)) {
 		if !t.Run(name, f) {
@@ -36,8 +36,8 @@ func TestBase(t *testing.T) {
 				t.Errorf("member %s advertises %v and %v, want %s2380 and %s2379", m.Name, m.PeerURLs, m.ClientURLs, want, want)
 			}
 		}
-		operations.run(t, "refusals")
-		if out := operations.run(t, "waiting-log"); !strings.Contains(out, "etcd-0") {
+		troubleshooting.run(t, "refusals")
+		if out := troubleshooting.run(t, "waiting-log"); !strings.Contains(out, "etcd-0") {
 			t.Errorf("the log does not name the member: %s", out)
 		}
 	})
@@ -208,14 +208,14 @@ func TestBase(t *testing.T) {
 		}
 		// The first refusal becomes lastState only when the kubelet restarts the container.
 		eventually(t, time.Minute, "the page's command shows the refusal", func() error {
-			if out := operations.run(t, "refusals"); !strings.Contains(out, "etcd-2\t42\t") {
+			if out := troubleshooting.run(t, "refusals"); !strings.Contains(out, "etcd-2\t42\t") {
 				return fmt.Errorf("it prints %q", out)
 			}
 			return nil
 		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
-		operations.runIn(t, "etcd", "replace-member")
+		read(t, recoveryPage).runIn(t, "etcd", "replace-member")
 		allReady(t, "etcd", 3, 2*time.Minute)
 		same(t, "etcd-2")
 		if got := etcdctl(t, "etcd", "etcd-2", "get meanwhile --print-value-only --consistency=s"); got != "written" {

@@ -18,7 +18,7 @@ func TestEmptyVolume(t *testing.T) {
 	namespace(t, ns)
 	helm(t, ns, "install etcd deploy/helm"+noPause)
 	allReady(t, ns, 3, 5*time.Minute)
-	o := beginRecovery(t, connect(t, ns, "", service("etcd-1.etcd", ns)))
+	o := newOperator(t, connect(t, ns, "", service("etcd-1.etcd", ns)))
 	o.fill(t, 100)
 	o.damageLog(t, 0)
 	o.damageLog(t, 2)

@@ -14,9 +14,13 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
-// operationsPage has the steps that all ways to deploy on Kubernetes share. In the package deploy,
-// TestOperationsBlocksAreRun checks that these tests ask for each of its commands.
-const operationsPage = "docs/operations-kubernetes.md"
+// These pages have the steps that all ways to deploy on Kubernetes share. In internal/repotest,
+// TestCommandsOfPagesAreRun checks that these tests ask for each of their commands.
+const (
+	operationsPage      = "docs/operations-kubernetes.md"
+	recoveryPage        = "docs/recovery-kubernetes.md"
+	troubleshootingPage = "docs/troubleshooting.md"
+)
 
 // page is a page of the manual whose commands are all run word for word. A block has the name from the comment
 // "run: NAME" above it.
@@ -27,11 +31,17 @@ type page struct {
 	used   map[string]bool
 }
 
-func read(t *testing.T, path string) *page {
+// read reads one page, or joins several whose blocks and headings have different names.
+func read(t *testing.T, paths ...string) *page {
 	t.Helper()
 	_, source := work(t)
-	file := pagetest.Read(t, filepath.Join(source, path))
-	return &page{path: path, text: file.Text, blocks: file.Blocks, used: map[string]bool{}}
+	p := &page{path: strings.Join(paths, " with "), used: map[string]bool{}}
+	for _, path := range paths {
+		file := pagetest.Read(t, filepath.Join(source, path))
+		p.text += file.Text
+		p.blocks = append(p.blocks, file.Blocks...)
+	}
+	return p
 }
 
 func (p *page) find(t *testing.T, name string) *pagetest.Block {

@@ -143,7 +143,6 @@ func (o *operator) giveUp(t *testing.T) {
 // chooseForEmptyVolumes takes step 1 of lossSection in a new shell. Step 3 must refuse until step 2 has succeeded.
 func (o *operator) chooseForEmptyVolumes(t *testing.T, snapshot string) {
 	t.Helper()
-	o.names = o.manual.block(t, "restore-names")
 	o.choice = ""
 	require.Contains(t, o.run(t, "restore-list"), filepath.Base(snapshot))
 	block := edit(t, o.manual.block(t, "restore-choose"), snapshotPlaceholder, snapshot)
@@ -168,14 +167,6 @@ func (o *operator) restoreOnEmptyVolumes(t *testing.T, snapshot string, damaged 
 	o.awaitAvailable(t)
 	o.wantNoRequest(t)
 	o.wantNoTerminatingClaim(t)
-}
-
-// beginRecovery returns an operator whose shell has only the names that recoverySection sets.
-func beginRecovery(t *testing.T, c *client) *operator {
-	t.Helper()
-	o := newOperator(t, c)
-	o.names = o.manual.block(t, "recovery-names")
-	return o
 }
 
 // damageLog overwrites the beginning of a member's write-ahead log.

@@ -22,15 +22,16 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
-// These are headings of the operations page.
+// These are headings of the pages on operations and recovery.
 const (
 	pauseSection       = "Pause the cluster"
 	quotaSection       = "A full quota"
-	goBackSection      = "Go back to a snapshot"
+	goBackSection      = "The cluster has bad data"
 	giveUpSection      = "Give up a restore in place"
 	recoverySection    = "The quorum is lost"
 	emptyVolumeSection = "Give a member an empty volume"
 	lossSection        = "Only snapshots are left"
+	reinstallSection   = "If the StatefulSet is gone"
 )
 
 const (
@@ -42,7 +43,7 @@ const (
 	mistakeKey = "mistake"
 )
 
-// operator follows the tasks of the operations page.
+// operator follows the tasks of the pages on operations and recovery.
 type operator struct {
 	*client
 	manual *page
@@ -52,8 +53,6 @@ type operator struct {
 	container   string // runs etcdinit
 	release     string // is empty without etcdinit's chart
 	hasDefrag   bool   // The release has a second CronJob.
-	// names is the block with which the present task sets its variables.
-	names string
 	// choice is the page's line that sets SNAPSHOT and CLUSTER, once the operator has pasted it.
 	choice string
 	// reconnect returns a new client. It is set if the client logs in with a password.
@@ -62,8 +61,8 @@ type operator struct {
 
 func newOperator(t *testing.T, c *client) *operator {
 	t.Helper()
-	manual := read(t, operationsPage)
-	return &operator{client: c, manual: manual, names: manual.block(t, "back-names"), shell: bash, statefulSet: "etcd", container: "etcdinit"}
+	manual := read(t, operationsPage, recoveryPage)
+	return &operator{client: c, manual: manual, shell: bash, statefulSet: "etcd", container: "etcdinit"}
 }
 
 // inShell returns commands for a shell that has the page's function and variables. It edits only the
@@ -72,7 +71,7 @@ func (o *operator) inShell(t *testing.T, commands string) string {
 	t.Helper()
 	names := strings.NewReplacer("=NAMESPACE", "="+o.ns, "=STATEFULSET", "="+o.statefulSet, "=CRONJOB", "="+o.statefulSet+"-backup",
 		"=HELM-RELEASE", "="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
-	lines := []string{o.manual.block(t, "run-job"), o.names, o.choice, commands}
+	lines := []string{o.manual.block(t, "back-names"), o.manual.block(t, "run-job"), o.choice, commands}
 	return names.Replace(strings.Join(lines, "\n"))
 }
 
