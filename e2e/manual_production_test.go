@@ -54,7 +54,7 @@ func (a *admin) startOver() {
 	oldID := a.find(clusterID, a.awaitHealthy())
 
 	a.run(steps.Inline("systemctl stop etcd etcdinit-snapshot.timer"), a.members...)
-	a.run(steps.Follow("backup.md#move-a-members-data-aside").Block("aside"), a.members...)
+	a.run(steps.Follow("recovery.md#move-a-members-data-aside").Block("aside"), a.members...)
 	a.run("sed -i s/snapshots/second/ /etc/etcd/etcdinit.env", a.members...)
 	start := steps.Follow("install-systemd.md#first-start")
 	a.run(a.fill(start.Block("location"), "snapshots", "second"), first)
@@ -91,8 +91,8 @@ func (a *admin) applyPatroniSettings() {
 func (a *admin) stayDownUntilRestore() {
 	a.saveSnapshot()
 	a.loseDisks(a.members...)
-	steps := a.read(backupPage + "#restore")
-	a.run(steps.Follow("operations.md#prepare-a-new-disk").Block("disk"), a.members...)
+	steps := a.read(recoveryPage + "#only-snapshots-are-left")
+	a.run(steps.Follow("#prepare-a-new-disk").Block("disk"), a.members...)
 	a.boot(a.members...)
 	for _, h := range a.members {
 		a.await("systemctl status etcd | grep 'Status:.*running cluster'", h)

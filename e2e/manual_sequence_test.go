@@ -22,6 +22,7 @@ const (
 	hostsPage      = "../docs/hosts/README.md"
 	operationsPage = "../docs/operations.md"
 	backupPage     = "../docs/backup.md"
+	recoveryPage   = "../docs/recovery.md"
 )
 
 // manualTask is one procedure of the manual, with the failure that calls for it.

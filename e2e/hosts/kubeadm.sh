@@ -282,9 +282,9 @@ go_back_without_quorum() {
 	local n request removal first=${machines[0]} second=${machines[1]}
 	save before-the-outage
 	choose_snapshot
-	refused "$first" "$(backup_commands aside)"
+	refused "$first" "$(recovery_commands aside)"
 	stop_pods "$first"
-	sh_on "$first" "$(backup_commands aside)"
+	sh_on "$first" "$(recovery_commands aside)"
 	power_off "$first" "$second"
 	mv "$dir/$first/tree/etc/kubernetes/"{etcd.yaml,manifests/}
 	truncate -s 8192 "$dir/$second/tree/var/lib/etcd/member/snap/db"
@@ -386,7 +386,7 @@ with_kubeadm() {
 	! on $first sh -ec "$(block "$page" prefix)" 2>/dev/null || [ "$(grep -c -- '- exec$' "$dir/$first/tree/etc/kubernetes/manifests/etcd.yaml")" = 1 ] ||
 		fail "the prefix was applied twice"
 	has before
-	step "$page: adopted, one node at a time"
+	step "$kind: adopted, one node at a time"
 
 	# The first node lists only itself.
 	id=$(member_id $first)
@@ -396,7 +396,7 @@ with_kubeadm() {
 	rewritten $first sh_on $first "$(block "$page" settings)"
 	has before
 	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
-	step "$page: a lost disk is replaced"
+	step "$kind: a lost disk is replaced"
 	id=$(member_id $first)
 	stop_pods $first 43
 	refused $first "$(block "$page" failed-upgrade)" # The remaining member has no quorum.
@@ -407,9 +407,9 @@ with_kubeadm() {
 	has before
 	[ "$(member_id $first)" != "$id" ] || fail "the member is back under its old ID"
 	sh_on $first 'test -s /var/lib/etcd-before-replacement-*/member/snap/db'
-	step "$page: a member is replaced after a failed upgrade, and its old data is kept"
+	step "$kind: a member is replaced after a failed upgrade, and its old data is kept"
 	all_disks joined
-	step "$page: restored with the lists of the joins"
+	step "$kind: restored with the lists of the joins"
 
 	rewritten $first kubeadm_on $first 'etcd local'
 	sh_on $first "$(block "$page" check)"
@@ -418,13 +418,13 @@ with_kubeadm() {
 	for n in "${machines[@]}"; do rewritten "$n" kubeadm_on "$n" 'etcd local' '' /etc/kubernetes/patches; done
 	! grep -F /etc/kubernetes/patches/ "$dir/last" || fail "members warns although the manifest has the prefix"
 	all_disks upgraded
-	step "$page: kubeadm has applied the patch, and the cluster is restored with lists of one"
+	step "$kind: kubeadm has applied the patch, and the cluster is restored with lists of one"
 	lost_quorum
-	step "$page: recovered from one disk after a boot without the API, with the etcd of the image"
+	step "$kind: recovered from one disk after a boot without the API, with the etcd of the image"
 	go_back_without_quorum
-	step "$page: gone back after a boot without the API, with an empty first node and a damaged database"
+	step "$kind: gone back after a boot without the API, with an empty first node and a damaged database"
 	go_back_from_s3
-	step "$page: gone back to an encrypted snapshot in S3, after giving up once"
+	step "$kind: gone back to an encrypted snapshot in S3, after giving up once"
 	late_volume
-	step "$page: the pods have started on data volumes that were mounted late"
+	step "$kind: the pods have started on data volumes that were mounted late"
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# run.sh: the pages in docs/hosts, word for word, with the built package. Each kind of host gets three
-# booted Debian machines whose etcd, with TLS, runs before etcdinit is installed. The kind
-# "procedures" runs kubeadm's own join, upgrade and reset on two more machines.
+# run.sh: the pages in docs/hosts and their recoveries, word for word, with the built package. Each kind of
+# host gets three booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
+# The kind "procedures" runs kubeadm's own join, upgrade and reset on two more machines.
 #
 #   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm procedures
 #   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
@@ -49,6 +49,10 @@ packages=$dir/packages
 . e2e/hosts/kubeadm.sh
 # shellcheck source=e2e/hosts/procedures.sh
 . e2e/hosts/procedures.sh
+
+# The nodes of kubeadm follow two pages, whose blocks have different names.
+kubeadm_pages=$dir/kubeadm-pages.md
+cat docs/hosts/kubeadm.md docs/recovery-kubeadm.md >"$kubeadm_pages"
 
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
@@ -231,21 +235,22 @@ choose_snapshot() {
 	sh_on "$first" 'etcdinit snapshot status'
 	snapshot=$(awk '$1 == "snapshot" { print $2 }' "$dir/last")
 	put discarded
-	sh_on "$first" "$(backup_commands save)"
+	sh_on "$first" "$(recovery_commands save)"
 	if [[ $snapshot == s3://* ]]; then
 		s3_request -X PUT -H "x-amz-copy-source: /${snapshot#s3://}" "$endpoint/${snapshot#s3://}.keep" >/dev/null
 		s3_request -X DELETE "$endpoint/${snapshot#s3://}"
 	fi
-	choose=$(backup_commands choose)
+	choose=$(recovery_commands choose)
 	sh_on "$first" "$(filled "$choose")"
 }
 
-# backup_commands BLOCK: the commands of backup.md. kubeadm's page has some of its own, and another data directory.
-backup_commands() {
+# recovery_commands BLOCK: the commands of recovery.md. kubeadm's page has some of its own, and another data directory.
+recovery_commands() {
 	case $kind/$1 in
 	kubeadm/save | kubeadm/choose) commands "$1" ;;
-	kubeadm/*) block docs/backup.md "$1" | sed 's|/var/lib/etcd/default|/var/lib/etcd|' ;;
-	*) block docs/backup.md "$1" ;;
+	kubeadm/*) block docs/recovery.md "$1" | sed 's|/var/lib/etcd/default|/var/lib/etcd|' ;;
+	*/save) block docs/backup.md save ;;
+	*) block docs/recovery.md "$1" ;;
 	esac
 }
 
@@ -262,9 +267,9 @@ went_back() {
 	! grep "^cluster $old_cluster," "$dir/last" || fail "the restored cluster has the old ID"
 	has "$1"
 	[ -z "$(ctl "${machines[0]}" get discarded)" ] || fail "the discarded write is back"
-	sh_on "${machines[0]}" "$(backup_commands save)"
+	sh_on "${machines[0]}" "$(recovery_commands save)"
 	for n in "${machines[@]}"; do
-		until_ok 60 "the deletion of the old data" on "$n" sh -ec "$(backup_commands delete-old)"
+		until_ok 60 "the deletion of the old data" on "$n" sh -ec "$(recovery_commands delete-old)"
 		[ "$(on "$n" find /var/lib/etcd -name db | wc -l)" = 1 ] || fail "machine $n does not have exactly one database"
 	done
 }
@@ -274,7 +279,7 @@ run_kinds() {
 	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
 	for kind in "$@"; do
 		page=docs/hosts/README.md
-		[ "$kind" != kubeadm ] || page=docs/hosts/kubeadm.md
+		[ "$kind" != kubeadm ] || page=$kubeadm_pages
 		"with_$kind"
 		stop_machines
 	done
@@ -286,7 +291,7 @@ lab_root "$root"
 mkdir "$dir/base"
 tar -C "$dir/base" -xpf "$root"
 tools/packages "$packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
-for name in troubleshooting.md operations.md backup.md security.md hosts/kubeadm.md design/restore.md examples/exec/etcd.service; do
+for name in troubleshooting.md operations.md backup.md recovery.md security.md hosts/kubeadm.md design/restore.md examples/exec/etcd.service; do
 	dpkg-deb -c "$packages"/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
 done
 
@@ -306,4 +311,4 @@ second_lab=$!
 run_kinds debian kubespray autobase procedures
 wait "$second_lab"
 second_lab=
-complete docs/hosts/kubeadm.md # TestReadmeCommandsAreRun covers the other page.
+complete "$kubeadm_pages" # TestCommandsOfPagesAreRun covers the other pages.

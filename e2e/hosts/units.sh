@@ -77,30 +77,30 @@ outdated_list() {
 # request_and_wait N UNIT: step 2 of going back. systemd must show that the member is ready.
 request_and_wait() {
 	local ready="ready to restore $snapshot.keep over cluster $old_cluster: restart the other members"
-	sh_on "$1" "$(filled "$(backup_commands request)")"
+	sh_on "$1" "$(filled "$(recovery_commands request)")"
 	until_ok 60 "the check of the snapshot" on "$1" sh -c "systemctl status $2 | grep 'Status: .*$ready'"
 }
 
-# go_back: backup.md's steps, from S3 with encryption. The key is missing at first, and the reader then gives up once.
+# go_back: recovery.md's steps, from S3 with encryption. The key is missing at first, and the reader then gives up once.
 go_back() {
 	local n request first=${machines[0]}
 	s3_with_encryption
 	choose_snapshot
-	request=$(filled "$(backup_commands request)")
+	request=$(filled "$(recovery_commands request)")
 	sh_every 'mv /etc/etcd/backup-key.txt /srv/'
 	refused_everywhere "$request"
 	sh_every 'mv /srv/backup-key.txt /etc/etcd/'
 
 	request_and_wait "$first" etcd
-	sh_on "$first" "$(backup_commands give-up)"
+	sh_on "$first" "$(recovery_commands give-up)"
 	healthy
 	has discarded
 
 	request_and_wait "$first" etcd
 	for n in "${machines[@]:1}"; do sh_on "$n" "$request"; done
-	until_ok 120 "the restore" every sh -ec "$(backup_commands restored)"
+	until_ok 120 "the restore" every sh -ec "$(recovery_commands restored)"
 	went_back only-in-s3
-	sh_every "$(backup_commands remove-request)"
+	sh_every "$(recovery_commands remove-request)"
 	step "$kind: gone back to an encrypted snapshot in S3, after giving up once"
 }
 
@@ -118,7 +118,7 @@ give_up_with_oneshot() {
 	sh_on "$first" "$(block deploy/systemd/README.md oneshot)"
 	choose_snapshot
 	request_and_wait "$first" etcdinit
-	sh_on "$first" "$(backup_commands give-up)"
+	sh_on "$first" "$(recovery_commands give-up)"
 	healthy
 	has discarded
 	step "$kind: given up with a separate etcdinit.service"
@@ -179,8 +179,8 @@ patroni_settings() {
 	sh_every "$(commands start)"
 	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep "running cluster"'
 	sh_every 'test ! -e /var/lib/etcd/member'
-	sh_every "$(backup_commands restore)"
-	sh_every "$(backup_commands start)"
+	sh_every "$(recovery_commands restore)"
+	sh_every "$(recovery_commands start)"
 	healthy
 	has patroni
 	step "$kind: with Patroni's settings, a disk is replaced, and only the reader restores"
@@ -207,7 +207,7 @@ start_over() {
 # adopt FILE [REPLACE-AFTER]: the page's steps, on hosts whose settings are in this file.
 adopt() {
 	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
-	start=$(block docs/operations.md disk)$'\n'$(commands start)
+	start=$(block docs/recovery.md disk)$'\n'$(commands start)
 	[ "$kind" != kubespray ] || start=${start/-o etcd /} # its etcd runs as root
 	before_the_prefix "$1"
 	for n in "${machines[@]}"; do

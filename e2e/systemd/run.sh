@@ -37,6 +37,7 @@ manual=docs/install-systemd.md
 packages=deploy/packages/README.md
 operations=docs/operations.md
 backup=docs/backup.md
+recovery=docs/recovery.md
 # The release to which the machines upgrade from a test build.
 release=$(tools/version | tr -d v)
 settings=/etc/etcd/etcdinit.env
@@ -208,10 +209,10 @@ heal() {
 heal_alone() {
 	local n=${machines[2]} before after
 	before=$(ctl 0 member list | grep etcd-3 | cut -d , -f 1)
-	on "$n" sh -ec "$(block $operations replace)" || fail "the manual's command for the replacement fails"
+	on "$n" sh -ec "$(block $recovery replace)" || fail "the manual's command for the replacement fails"
 	on "$n" sh -ec "echo ETCDINIT_REPLACE_AFTER=5s >>$settings; systemctl stop etcd; rm -rf /var/lib/etcd/default"
 	[ "${form-}" = exec ] || on "$n" sh -ec "$(block $readme promote)" || fail "the README's command for the promotion fails"
-	must "$n" restart "$operations"
+	must "$n" restart "$recovery"
 	on "$n" timeout 60 systemctl start etcd || { on "$n" systemctl status etcd --no-pager --full >&2; fail "the lost member does not come back by itself"; }
 	until_ok 60 "the new member votes by itself" votes etcd-3
 	[ "${form-}" = exec ] || until_ok 30 "the end of etcdinit-promote.service" on "$n" sh -c '[ "$(systemctl show etcdinit-promote -P ExecMainExitTimestampMonotonic)" != 0 ] && [ "$(systemctl show etcdinit-promote -P ExecMainStatus)" = 0 ]'
@@ -233,10 +234,10 @@ disaster() {
 	every sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd/default'
 	for n in "${machines[@]}"; do
 		install -D -m 0644 "$dir/${machines[0]}/tree/srv/etcd.db" "$dir/$n/tree$file"
-		on "$n" sh -ec "$(block $backup restore | sed "s|$location/|$file|")"
+		on "$n" sh -ec "$(block $recovery restore | sed "s|$location/|$file|")"
 	done
-	set_up start $backup >/dev/null
-	until_ok 30 "the snapshot's name in the logs" every sh -ec "$(block $backup restored-file) | grep -F $file"
+	set_up start $recovery >/dev/null
+	until_ok 30 "the snapshot's name in the logs" every sh -ec "$(block $recovery restored-file) | grep -F $file"
 	healthy "$1"
 	on "${machines[1]}" timeout 10 "${etcdctl[@]}" watch "$1" --rev="$revision" >"$dir/last" 2>&1 || true
 	grep -q 'has been compacted' "$dir/last" || { cat "$dir/last" >&2; fail "a watch of the old cluster goes on"; }
@@ -264,9 +265,9 @@ rebirth() {
 	local n old newest
 	every systemctl stop etcd
 	for n in "${machines[@]:1}"; do on "$n" rm -rf /var/lib/etcd/default; done
-	every sh -ec "$(block $backup remains)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the dry run of a rebirth fails"; }
+	every sh -ec "$(block $recovery remains)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the dry run of a rebirth fails"; }
 	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || { cat "$dir/last" >&2; fail "the dry run names no cluster"; }
-	every sh -ec "$(block $backup rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the rebirth fails"; }
+	every sh -ec "$(block $recovery rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the rebirth fails"; }
 	every systemctl start etcd || { on "${machines[0]}" systemctl status etcd --no-pager --full >&2; fail "etcd does not start after the rebirth"; }
 	healthy "$1"
 	every systemctl restart etcd
