@@ -58,7 +58,7 @@ func (a *app) suggestCommand(given string) []string {
 	case "restore", "snapshot restore":
 		return []string{
 			"if all disks are empty, start every node with etcdinit exec --restore-snapshot LOCATION -- etcd …",
-			`if a disk is left, see "Go back to a snapshot" in docs/backup.md, or keep its newer data with etcdinit rescue`,
+			`if a disk is left, see "The cluster has bad data" in docs/recovery.md, or keep its newer data with etcdinit rescue`,
 		}
 	case "status", "health", "endpoint", "alarm":
 		return []string{"to check the cluster, run etcdinit members", "to check a snapshot, run etcdinit snapshot status"}

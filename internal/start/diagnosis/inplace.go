@@ -76,4 +76,4 @@ func (f *Facts) hiddenEtcdFinding(p *barrier.PeerView) Finding {
 }
 
 // committedInPlaceHint does not suggest finishing, because that would discard the old cluster's later writes.
-const committedInPlaceHint = `if the old cluster serves, replace this member: see "Give up a restore in place" in docs/backup.md`
+const committedInPlaceHint = `if the old cluster serves, replace this member: see "If a member has already committed" in docs/recovery.md`

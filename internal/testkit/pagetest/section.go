@@ -15,7 +15,7 @@ type Section struct {
 	file string
 }
 
-// ReadSection reads the section that a link such as "docs/backup.md#restore" leads to.
+// ReadSection reads the section that a link such as "docs/backup.md#schedule" leads to.
 func ReadSection(tb testing.TB, link string) *Section {
 	tb.Helper()
 	file, anchor, _ := strings.Cut(link, "#")

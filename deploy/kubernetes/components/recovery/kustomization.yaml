@@ -1,5 +1,6 @@
-# Recovers a cluster that has lost its quorum from its newest volume (README.md). Alone, it is a dry run.
+# Recovers a cluster that has lost its quorum from its newest volume. Alone, it is a dry run.
 # The literals old-cluster and at-least confirm the recovery. List it last, so that its containers run first.
+# Follow "The quorum is lost" in docs/recovery-kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
