@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,6 +76,26 @@ func TestEmptyVolumeOfLostNode(t *testing.T) {
 	zsh.succeeds(t, o.inShell(t, "N=0\n"+o.manual.code(t, emptyVolumeSection, "kubectl")))
 	zsh.succeeds(t, block)
 	require.NotEqual(t, oldClaims, claims(t, ns))
+}
+
+// TestPendingPodShowsItsCause has a good volume whose pod fits on no node.
+func TestPendingPodShowsItsCause(t *testing.T) {
+	inParallel(t, 1)
+	const ns = "pending"
+	namespace(t, ns)
+	helm(t, ns, "install etcd deploy/helm --set members=1")
+	allReady(t, ns, 1, 5*time.Minute)
+	must(t, "kubectl -n %s set resources statefulset/etcd -c etcd --requests=cpu=10000", ns)
+	o := newOperator(t, &client{ns: ns})
+	block := o.forMember(t, "pending-cause", 0)
+
+	eventually(t, 3*time.Minute, "the block shows what the pod lacks", func() error {
+		if out := bash.succeeds(t, block); !strings.Contains(out, "Insufficient cpu") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	require.Contains(t, zsh.succeeds(t, block), o.manual.code(t, emptyVolumeSection, "Node Affinity"))
 }
 
 // TestEmptyVolumeWhileExecWaits has a member that waits in etcd's container, because its peers never start.

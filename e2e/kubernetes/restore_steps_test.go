@@ -188,7 +188,7 @@ func (o *operator) deleteOldData(t *testing.T, n int, mount, dir string) {
 	onNode := filepath.Join(claimDir(t, o.ns, "data-"+o.podName(n)), strings.TrimPrefix(dir, mount))
 	before := pods(t, o.ns)
 	require.Contains(t, must(t, "ls %s", onNode), kept)
-	others := must(t, "ls --ignore='%s*' %s", kept, onNode)
+	others := must(t, "ls --ignore='%s*' --ignore='etcdinit-removed-*' %s", kept, onNode)
 	o.shell.succeeds(t, edit(t, o.forMember(t, "delete-old", n), `DIR=\S+`, "DIR="+dir))
 	require.Equal(t, others, must(t, "ls %s", onNode))
 	untouched(t, o.ns, before, o.podName(n))
