@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
@@ -63,6 +65,10 @@ func TestClientURLWarning(t *testing.T) {
 		m, warns := b.ClientURLWarning(b.For(&seed.Member{Name: "a", PeerURLs: urls("http", host, "2380")}))
 		if warns != (tt.want != "") || !strings.Contains(m.Msg, tt.want) {
 			t.Errorf("%s: got %q, want %q", name, m.Msg, tt.want)
+		}
+		if warns {
+			onlyLoopback := tt.clients == "" || tt.clients == local
+			assert.Equal(t, onlyLoopback, strings.Contains(m.Hints[0], "listen-client-urls"), name)
 		}
 	}
 }
