@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -24,6 +26,39 @@ func deniedPath(err error, dataDir string) string {
 		return nearest(dataDir)
 	}
 	return ""
+}
+
+// hostPermissionAdvice is for a start on a host that has no access to its data directory.
+func hostPermissionAdvice(err error, dataDir, walDir string) (hints, commands []string) {
+	path := deniedPath(err, dataDir)
+	if exit.ReasonOf(err) != exit.ReasonPermission || path == "" || os.Geteuid() == 0 {
+		return nil, nil
+	}
+	if owner, _, known := fsaccess.OwnerOf(path); !known || owner != 0 {
+		return exit.DefaultHints(exit.ReasonPermission), nil
+	}
+	commands = slices.Concat(takeOverCommands(dataDir), takeOverCommands(walDir))
+	if len(commands) == 0 {
+		return []string{"run as root, or first create " + dataDir + " for etcd's user"}, nil
+	}
+	return []string{
+		"if etcd runs as root or as another user, run etcdinit as that user",
+		"if etcd should run as this user, stop any etcd that runs as root, and give its files away as root:",
+	}, commands
+}
+
+// takeOverCommands give an existing directory to this process's user. dir may be "".
+func takeOverCommands(dir string) (commands []string) {
+	_, statErr := os.Stat(dir)
+	dir, err := filepath.Abs(dir)
+	if err != nil || errors.Is(statErr, fs.ErrNotExist) {
+		return nil
+	}
+	if errors.Is(statErr, fs.ErrPermission) { // A parent may contain other data, so it keeps its owner.
+		commands = append(commands, "chmod o+x "+shell.Word(nearest(dir)))
+	}
+	// With the slash, chown follows the directory itself if that is a link.
+	return append(commands, fmt.Sprintf("chown -R %d:%d %s", os.Geteuid(), os.Getegid(), shell.Word(dir+"/")))
 }
 
 // podPermissionHints names the settings of a pod that give this process the access that err lacks.
