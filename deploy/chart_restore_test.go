@@ -59,3 +59,15 @@ func TestChartChecksTheRestoreRequest(t *testing.T) {
 		refused(t, err, tt.want)
 	}
 }
+
+// The value restarts no pod, and gives the members no private key that they would otherwise lack.
+func TestChartPassesManualRestoreOnlyInItsConfigMap(t *testing.T) {
+	t.Parallel()
+	const backups = "backup.enabled=true,backup.existingClaim=backups,backup.encryption.existingSecret=key"
+	for _, values := range []string{backups, backups + ",backup.restore=true"} {
+		without := chart(t, "--set", values)
+		with := chart(t, "--set", values+",etcdinit.restoreSnapshot=manual://")
+		assert.Equal(t, "manual://", at(with["ConfigMap etcd/etcd"], "data/restore-snapshot"), values)
+		assert.Equal(t, without["StatefulSet etcd/etcd"], with["StatefulSet etcd/etcd"], values)
+	}
+}
