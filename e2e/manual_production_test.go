@@ -65,43 +65,48 @@ func (a *admin) startOver() {
 	require.Empty(a.t, a.keys(first, "/app/"))
 }
 
-func TestManualOnProductionForPatroni(t *testing.T) {
+// Each task must leave manual:// in place, so the members still wait at the end.
+func TestManualRestoreOnProduction(t *testing.T) {
 	t.Parallel()
 	setup := productionSetup
 	setup.restores = false
 	setup.install = func(a *admin) {
 		a.installProduction()
-		a.applyPatroniSettings()
-		a.applyPatroniSettings() // The reader pastes twice.
+		steps := a.read(installPage + "#backups").Follow("clients.md#what-a-restore-does-to-clients").Follow("#wait-for-a-manual-restore")
+		a.run(steps.Block("manual-restore"), a.members...)
 	}
 	followManual(t, setup, []manualTask{
-		{"replace", (*admin).replaceMember},
 		{"go back", (*admin).goBack},
 		{"lost quorum", (*admin).recoverQuorum},
 		{"total loss", (*admin).stayDownUntilRestore},
+		{"replace", (*admin).replaceMember},
+		{"second total loss", (*admin).stayDownUntilRestore},
 	})
-}
-
-func (a *admin) applyPatroniSettings() {
-	steps := a.read(installPage + "#production").Follow("#settings-for-patroni")
-	a.run(steps.Block("patroni-settings"), a.members...)
 }
 
 // stayDownUntilRestore boots all machines with new disks. They must neither restore nor start empty by themselves.
 func (a *admin) stayDownUntilRestore() {
-	a.saveSnapshot()
+	forecast := a.read(clientsPage + "#wait-for-a-manual-restore").Inline("if all disks are lost: wait, then stop (34)")
+	readForecast := a.read(backupPage + "#test-the-restore").Block("forecast")
+	require.Contains(a.t, a.run(readForecast, a.members[0]), forecast)
+
+	snapshot := a.saveSnapshot()
 	a.loseDisks(a.members...)
 	steps := a.read(recoveryPage + "#only-snapshots-are-left")
 	a.run(steps.Follow("#prepare-a-new-disk").Block("disk"), a.members...)
 	a.boot(a.members...)
 	for _, h := range a.members {
-		a.await("systemctl status etcd | grep 'Status:.*running cluster'", h)
+		a.await("systemctl status etcd | grep 'Status:.*a running cluster or a restore'", h)
 	}
+	a.wantRefusal(steps.Block("start"), a.members...) // The reader has skipped step 1.
 	a.run("test ! -e "+a.dataDir+"/member", a.members...)
 
-	stateKey, _, _ := strings.Cut(steps.Inline("initial-cluster-state: existing"), ":")
-	a.unsetEtcd(stateKey, a.members...)
 	a.run(steps.Block("restore"), a.members...)
+	a.run(steps.Block("restore"), a.members[0]) // The reader pastes twice.
 	a.run(steps.Block("start"), a.members...)
-	a.applyPatroniSettings()
+	for _, h := range a.members {
+		require.Contains(a.t, a.run(steps.Block("restored-file"), h), snapshot)
+	}
+	a.run(steps.Block("restore-finish"), a.members...)
+	a.run(steps.Block("restore-finish"), a.members[1])
 }

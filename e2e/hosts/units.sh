@@ -160,16 +160,16 @@ with_autobase() {
 	sh_every "$(commands give-to-root)"
 	sh_every 'test -z "$(find /etc/etcd ! -user root -o -perm /go=w)"'
 	adopt /etc/etcd/etcd.conf
-	patroni_settings
+	manual_restore
 	start_over /etc/etcd/etcd.conf
 }
 
-# patroni_settings: no cluster starts on empty disks, although the playbook's file has the state new.
-patroni_settings() {
+# manual_restore: no cluster starts on empty disks, although the playbook's file has the state new.
+manual_restore() {
 	local n=${machines[0]} lose='systemctl stop etcd; rm -r /var/lib/etcd/member'
-	sh_every "$(commands patroni-settings)"
+	sh_every "$(block docs/clients.md manual-restore)"
 	sh_on "$n" 'grep STATE=.new /etc/etcd/etcd.conf; systemctl restart etcd'
-	until_ok 30 "the forecast with Patroni's settings" shows "$n" forecast 'if all disks are lost: wait'
+	until_ok 30 "the forecast with manual://" shows "$n" forecast 'if all disks are lost: wait'
 	sh_on "$n" "$lose"
 	sh_on "$n" "$(commands start)"
 	healthy
@@ -183,7 +183,8 @@ patroni_settings() {
 	sh_every "$(recovery_commands start)"
 	healthy
 	has patroni
-	step "$kind: with Patroni's settings, a disk is replaced, and only the reader restores"
+	sh_every "$(recovery_commands restore-finish)"
+	step "$kind: with manual://, a disk is replaced, and only the reader restores"
 }
 
 # start_over FILE: after the page's commands, each member restarts with its data, and a playbook that deletes the data gets an empty cluster.

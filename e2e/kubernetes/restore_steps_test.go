@@ -155,7 +155,10 @@ func (o *operator) chooseForEmptyVolumes(t *testing.T, snapshot string) {
 func (o *operator) restoreOnEmptyVolumes(t *testing.T, snapshot string, damaged ...int) {
 	t.Helper()
 	o.chooseForEmptyVolumes(t, snapshot)
-	o.run(t, "restore-helm")
+	once := o.manual.block(t, "restore-helm")
+	printed := o.shell.succeeds(t, o.inShell(t, once+"\n"+once)) // The reader pastes twice.
+	// Each block gets a new shell here, so the reader sets the printed variable.
+	o.choice += "\n" + printed[strings.LastIndex(printed, "EARLIER="):]
 	o.run(t, "restore-restart")
 	for _, n := range damaged {
 		zsh.succeeds(t, o.forMember(t, "empty-volume", n))
@@ -164,6 +167,7 @@ func (o *operator) restoreOnEmptyVolumes(t *testing.T, snapshot string, damaged 
 	require.Contains(t, logs(t, o.ns, o.podName(0)), o.manual.code(t, lossSection, "the cluster starts"))
 	o.run(t, "restore-save")
 	o.run(t, "restore-finish-helm")
+	require.NotContains(t, o.run(t, "restore-location"), snapshot)
 	o.awaitAvailable(t)
 	o.wantNoRequest(t)
 	o.wantNoTerminatingClaim(t)
