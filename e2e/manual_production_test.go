@@ -72,7 +72,8 @@ func TestManualRestoreOnProduction(t *testing.T) {
 	setup.restores = false
 	setup.install = func(a *admin) {
 		a.installProduction()
-		steps := a.read(installPage + "#backups").Follow("clients.md#what-a-restore-does-to-clients").Follow("#wait-for-a-manual-restore")
+		a.read(installPage + "#backups").Follow("clients.md#what-a-restore-does-to-clients")
+		steps := a.read(clientsPage + "#wait-for-a-manual-restore")
 		a.run(steps.Block("manual-restore"), a.members...)
 	}
 	followManual(t, setup, []manualTask{
