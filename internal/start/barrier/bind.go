@@ -78,5 +78,5 @@ func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) Pr
 	p := &prober{client: client{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}}
 	ctx, cancel := context.WithTimeout(ctx, RoundTime)
 	defer cancel()
-	return p.askURL(ctx, "", u.String(), announcement{}, 0)
+	return p.askURL(ctx, "", u.String(), announcement{}, probeOptions{})
 }

@@ -49,6 +49,8 @@ const (
 	nextURLTime = RoundTime / 8
 	// waitingConnectionAge is for a waiting agent, which only wants to know who is there.
 	waitingConnectionAge = time.Minute
+	// logCheckTime is how long checkLog may take without counting for the limit of its round.
+	logCheckTime = 2 * time.Second
 	// slowCheckTime is how long an etcd must take to admit a connection for later rounds to reuse it.
 	slowCheckTime = RoundTime / 2
 )
