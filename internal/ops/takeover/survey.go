@@ -79,7 +79,6 @@ func (cfg *Options) Ask(ctx context.Context) (Survey, error) {
 			found.ReachableVoters++
 		}
 	}
-	found.RestoresQuorum = found.ReachableVoters+1 >= etcdclient.Quorum(found.Voters)
 	return found, nil
 }
 
