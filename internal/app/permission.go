@@ -1,12 +1,13 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/base/shell"
@@ -37,28 +38,52 @@ func hostPermissionAdvice(err error, dataDir, walDir string) (hints, commands []
 	if owner, _, known := fsaccess.OwnerOf(path); !known || owner != 0 {
 		return exit.DefaultHints(exit.ReasonPermission), nil
 	}
-	commands = slices.Concat(takeOverCommands(dataDir), takeOverCommands(walDir))
+	commands = chownCommands(path, dataDir, walDir)
 	if len(commands) == 0 {
-		return []string{"run as root, or first create " + dataDir + " for etcd's user"}, nil
+		return []string{"run as root, or first create etcd's directories for its user"}, nil
 	}
 	return []string{
 		"if etcd runs as root or as another user, run etcdinit as that user",
-		"if etcd should run as this user, stop any etcd that runs as root, and give its files away as root:",
+		"if etcd has run here as root and should now run as this user, stop it, and run as root:",
 	}, commands
 }
 
-// takeOverCommands give an existing directory to this process's user. dir may be "".
-func takeOverCommands(dir string) (commands []string) {
-	_, statErr := os.Stat(dir)
-	dir, err := filepath.Abs(dir)
-	if err != nil || errors.Is(statErr, fs.ErrNotExist) {
+// chownCommands give etcd's files to this process's user, or are nil if the denied path is not in their way.
+// Other files in and above the data directory keep their owner.
+func chownCommands(denied, dataDir, walDir string) (commands []string) {
+	_, err := os.Stat(dataDir)
+	behindClosedParent := errors.Is(err, fs.ErrPermission)
+	denied = realPath(denied)
+	dataDir = realPath(dataDir)
+	within := func(dir string) bool { return strings.HasPrefix(denied+"/", dir+"/") }
+	chown := fmt.Sprintf("chown %d:%d ", os.Geteuid(), os.Getegid())
+	chownTree := fmt.Sprintf("chown -R %d:%d ", os.Geteuid(), os.Getegid())
+	switch {
+	case walDir != "" && within(realPath(walDir)):
+		return []string{chownTree + shell.Word(realPath(walDir))}
+	case behindClosedParent:
+		commands = []string{"chmod o+x " + shell.Word(denied)}
+	case !within(dataDir):
 		return nil
 	}
-	if errors.Is(statErr, fs.ErrPermission) { // A parent may contain other data, so it keeps its owner.
-		commands = append(commands, "chmod o+x "+shell.Word(nearest(dir)))
+	commands = append(commands, chown+shell.Word(dataDir))
+	entry, _, _ := strings.Cut(strings.TrimPrefix(denied, dataDir+"/"), "/")
+	tree := filepath.Join(dataDir, cmp.Or(entry, "member"))
+	if _, err := os.Lstat(tree); !errors.Is(err, fs.ErrNotExist) {
+		commands = append(commands, chownTree+shell.Word(tree))
 	}
-	// With the slash, chown follows the directory itself if that is a link.
-	return append(commands, fmt.Sprintf("chown -R %d:%d %s", os.Geteuid(), os.Getegid(), shell.Word(dir+"/")))
+	return commands
+}
+
+// realPath makes a path absolute and follows its links, as far as that is possible.
+func realPath(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
 }
 
 // podPermissionHints names the settings of a pod that give this process the access that err lacks.
