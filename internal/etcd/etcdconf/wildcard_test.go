@@ -11,5 +11,5 @@ import (
 func TestAdvertisedWildcardIsNotToBeRemoved(t *testing.T) {
 	c, err := Load("", []Flag{{Name: "data-dir", Value: t.TempDir()}, {Name: "advertise-client-urls", Value: "http://0.0.0.0:2379"}}, nil)
 	require.NoError(t, err)
-	assert.Contains(t, c.Warnings, "--advertise-client-urls is http://0.0.0.0:2379, which other hosts cannot connect to")
+	assert.Contains(t, c.Warnings, "flag --advertise-client-urls is http://0.0.0.0:2379, which other hosts cannot connect to")
 }

@@ -31,14 +31,11 @@ func (a *agent) show(sentence string) {
 
 // showDiscovered names the peers, and this node among them.
 func (a *agent) showDiscovered(found peerset.Set) {
-	source := diagnosis.SourceName(a.Discovery.Source)
-	if a.Discovery.FromInitialCluster() {
-		source = "initial-cluster"
-	}
-	// The running cluster or a snapshot can add members to initial-cluster. That has a message of its own.
-	if !a.Discovery.FromInitialCluster() || len(found.Peers) == len(a.Discovery.List) {
-		names := phrase.List(found.Peers, ", ", func(p discovery.Peer) string { return p.Name })
-		a.show("found " + names + " in " + source)
+	names := phrase.List(found.Peers, ", ", func(p discovery.Peer) string { return p.Name })
+	if a.Discovery.FromInitialCluster() { // They may also come from etcd's default, the running cluster or a snapshot.
+		a.show("found " + names)
+	} else {
+		a.show("found " + names + " in " + diagnosis.SourceName(a.Discovery.Source))
 	}
 	a.show("this node is " + a.plan.Self.Name + " (" + strings.Join(a.plan.Self.PeerURLs, ",") + ")")
 }

@@ -3,8 +3,12 @@ package handoff
 import (
 	"os"
 
+	"go.uber.org/zap"
+
 	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/seed"
 )
 
 // writeConfig writes the file of --config-out so that etcd can read it. The file has the mode of the static
@@ -42,4 +46,20 @@ func (b *Builder) configOwner(mode os.FileMode) *atomicfile.Owner {
 		uid = etcd
 	}
 	return &atomicfile.Owner{UID: uid, GID: gid}
+}
+
+// RemoveRootSpareSegments removes the files with which an earlier start as root would crash etcd later.
+func (b *Builder) RemoveRootSpareSegments(log *zap.Logger) {
+	removed, err := seed.RemoveRootSpareSegments(b.Etcd.DataDir, b.Etcd.WALDir)
+	for _, path := range removed {
+		log.Info("removed the spare WAL segment that an etcd has left as root", zap.String("path", path))
+	}
+	// An unchecked etcd may have directories that package seed does not accept.
+	if err != nil && !exit.IsSeed(err, seed.Invalid) {
+		b.Warn(exit.Message{
+			Msg:     "unless etcd runs as root, it will exit when its WAL segment is full",
+			Details: []string{err.Error()},
+			Hints:   []string{"stop etcd, delete root's 0.tmp and 1.tmp in its WAL directory, and start it again"},
+		})
+	}
 }

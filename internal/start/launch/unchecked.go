@@ -37,6 +37,7 @@ type Unchecked struct {
 
 // Exec warns of the checks that are skipped, and replaces this process by etcd.
 func (u Unchecked) Exec(ctx context.Context) error {
+	u.builder().RemoveRootSpareSegments(u.Program.Log)
 	u.warnOfStartDefrag()
 	exit.Message{
 		Msg:     "etcd starts unchecked, because etcdinit cannot manage a member with " + u.Obstacle,
@@ -63,8 +64,11 @@ func (u Unchecked) warnOfStartDefrag() {
 		return
 	}
 	// A builder without outputs cannot turn the setting off, and only warns.
-	builder := handoff.Builder{Etcd: u.Etcd, Warn: func(m exit.Message) { m.Warn(u.Program.Log) }}
-	builder.SkipDefragWithoutRoom(&etcdconf.Handoff{}, db.Size())
+	u.builder().SkipDefragWithoutRoom(&etcdconf.Handoff{}, db.Size())
+}
+
+func (u Unchecked) builder() *handoff.Builder {
+	return &handoff.Builder{Etcd: u.Etcd, Warn: func(m exit.Message) { m.Warn(u.Program.Log) }}
 }
 
 // CheckEmptyDisk keeps an unchecked etcd from starting on an empty disk against a setting of
