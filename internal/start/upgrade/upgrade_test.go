@@ -11,7 +11,7 @@ import (
 func TestCheck(t *testing.T) {
 	for _, tc := range []struct {
 		name, etcd, cluster, storage, target string
-		next, learner                        bool
+		next, learner, restored              bool
 		reason, says                         string
 	}{
 		{name: "unknown etcd", cluster: "3.6.0", storage: "3.6.0"},
@@ -25,6 +25,9 @@ func TestCheck(t *testing.T) {
 		{name: "one skipped", etcd: "3.6.16", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6"},
 		{name: "two skipped", etcd: "v3.7", cluster: "3.4.0", reason: "etcd-too-new", says: "to 3.5, then to 3.6, then to 3.7.4 or later"},
 		{name: "lowered", etcd: "3.5.35", cluster: "3.6.0", storage: "3.6.0", reason: "etcd-too-old", says: "downgrade enable 3.5"},
+		{name: "just restored for 3.5", etcd: "3.5.35", cluster: "3.6.0", storage: "3.6.0", restored: true},
+		{name: "just restored for 3.4", etcd: "3.4.37", cluster: "3.5.0", restored: true},
+		{name: "just restored for 3.6", etcd: "3.6.16", cluster: "3.7.0", storage: "3.7.0", restored: true, reason: "etcd-too-old"},
 		{name: "downgrade", etcd: "3.5.35", cluster: "3.5.0", target: "3.5.0"},
 		{name: "downgrade, cluster version not yet stored", etcd: "3.5.35", cluster: "3.6.0", target: "3.5.0"},
 		{
@@ -37,7 +40,7 @@ func TestCheck(t *testing.T) {
 		{name: "3.4 on 3.6", etcd: "3.4.37", cluster: "3.6.0", next: true, reason: "etcd-too-old", says: "one minor at a time"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			state := &seed.State{ClusterVersion: tc.cluster, StorageVersion: tc.storage, DowngradeTarget: tc.target}
+			state := &seed.State{ClusterVersion: tc.cluster, StorageVersion: tc.storage, DowngradeTarget: tc.target, JustRestored: tc.restored}
 			state.Self = &seed.Member{IsLearner: tc.learner}
 			_, err := Check(Etcd{Version: tc.etcd, NextCompatible: tc.next}, state)
 			if got := string(exit.ReasonOf(err)); got != tc.reason {
