@@ -47,9 +47,9 @@ func (u Unchecked) Exec(ctx context.Context) error {
 	return u.Program.Exec(ctx)
 }
 
-// ExecUnparsed leaves a configuration file that cannot be parsed to etcd. The member must have data, so
+// ExecWithSyntaxError leaves a configuration file that cannot be parsed to etcd. The member must have data, so
 // that an etcd that accepts the file starts no new cluster. ignored is as in Unchecked.
-func (p Program) ExecUnparsed(ctx context.Context, cause error, ignored []string) error {
+func (p Program) ExecWithSyntaxError(ctx context.Context, cause error, ignored []string) error {
 	m := exit.Describe(cause)
 	m.Details = append(m.Details, exit.Detail("ignored", strings.Join(ignored, ", ")))
 	m.Note = "etcd is likely to exit because of this. Otherwise it starts unchecked."
