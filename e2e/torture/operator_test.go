@@ -111,7 +111,7 @@ func TestTortureHistories(t *testing.T) {
 		for _, what := range []string{
 			"takeover", "list leads elsewhere", "replaced", "refused", "moved aside", "restored", "not restored",
 			"late mounts", "new machine first", "old machine first", "failed join", "without settings",
-			"hung disk", "small MTU", "stuck voter removed", "removal refused",
+			"hung disk", "small MTU", "stuck voter removed", "removal refused", "missed start",
 		} {
 			if seen[what] == 0 {
 				t.Errorf("the run shows too little: no history had %q", what)
@@ -158,6 +158,7 @@ func (s *site) tasks() []task {
 		{"new machine first", 2, len(s.members) < maxMembers, func() { s.replaceMachine(true) }},
 		{"old machine first", 1, len(s.members) > 2, func() { s.replaceMachine(false) }},
 		{"failed join", 2, s.learner == nil, s.failJoin},
+		{"missed start", 3, len(s.members) < maxMembers, s.missStart},
 		{"late mounts", 4, s.restore, s.lateMounts},
 		{"switch off", 2, len(s.expendable()) > 0, func() { s.commitAndKill(pick(s, s.expendable())) }},
 		{"crash", 2, true, s.crash},
@@ -270,10 +271,7 @@ func (s *site) joinByHand(m *machine) {
 	s.wipe(m)
 	s.awaitServing(others...)
 	s.removeByHand(others, m)
-	if s.learner != nil { // etcd allows one learner, and the list of a new member must be complete.
-		s.removeByHand(others, s.learner)
-		s.learner = nil
-	}
+	s.removeFailedLearner(others)
 	learner := len(others) == 1 || s.chance(2)
 	id := s.addByHand(others, m, learner)
 	// Most operators start with the list that etcdctl has printed. A list that leads to the second cluster
@@ -286,6 +284,14 @@ func (s *site) joinByHand(m *machine) {
 	m.joining = false
 	if learner {
 		s.promoteByHand(others, m, id)
+	}
+}
+
+// removeFailedLearner comes before an addition. etcd allows one learner, and the list of a new member must be complete.
+func (s *site) removeFailedLearner(via []*machine) {
+	if s.learner != nil {
+		s.removeByHand(via, s.learner)
+		s.learner = nil
 	}
 }
 
