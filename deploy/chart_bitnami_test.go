@@ -1,6 +1,10 @@
 package deploy
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 // templatedValues has a template in each value that Bitnami's chart renders.
 const templatedValues = `
@@ -78,4 +82,28 @@ func TestChartTakesAnnotationsLiterallyWithoutBitnami(t *testing.T) {
 	const vault = `'{{ with secret "db" }}{{ .Data.password }}{{ end }}'`
 	all := chart(t, "-f", valuesFile(t, parse(t, "podAnnotations: {vault: "+vault+"}")))
 	expect(t, all["StatefulSet etcd/etcd"], map[string]string{"spec/template/metadata/annotations/vault": vault})
+}
+
+func TestChartKeepsBitnamisLoadBalancerClass(t *testing.T) {
+	t.Parallel()
+	const byHelm = `[{manager: helm, fieldsV1: {"f:spec": {"f:loadBalancerClass": {}}}}]`
+	for name, tt := range map[string]struct {
+		managedFields, serviceType string
+		want                       any
+	}{
+		"set by Bitnami's chart":    {byHelm, "LoadBalancer", "example.org/lb"},
+		"added by a webhook":        {"[]", "LoadBalancer", nil},
+		"no longer a load balancer": {byHelm, "ClusterIP", nil},
+	} {
+		live := bitnami(t, false)
+		live["Service etcd/etcd"] = objects(t, `
+apiVersion: v1
+kind: Service
+metadata: {name: etcd, namespace: etcd, managedFields: `+tt.managedFields+`}
+spec: {type: LoadBalancer, loadBalancerClass: example.org/lb}`)["Service etcd/etcd"]
+
+		all := mustUpgrade(t, live, "helm", "--set", takeover+",service.type="+tt.serviceType)
+
+		assert.Equal(t, tt.want, at(all["Service etcd/etcd"], "spec/loadBalancerClass"), name)
+	}
 }

@@ -33,3 +33,16 @@ affinity nodeSelector tolerations topologySpreadConstraints extraEnv extraVolume
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{- /*
+The class that Bitnami's chart gave the clients' Service. Kubernetes refuses to remove a LoadBalancer's class. A class that a
+webhook has added has no field manager, and is left out: it stays anyway, and a rollback would try to remove a copy.
+*/ -}}
+{{- define "etcd.bitnamiLoadBalancerClass" -}}
+{{- if and .Values.bitnami.enabled (eq .Values.service.type "LoadBalancer") -}}
+{{- $live := lookup "v1" "Service" .Release.Namespace (include "etcd.clientService" .) -}}
+{{- if dig "metadata" "managedFields" list $live | toJson | contains `"f:loadBalancerClass"` -}}
+{{- dig "spec" "loadBalancerClass" "" $live -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -3,3 +3,5 @@
 old: false
 # false: a parent chart has turned its etcd off.
 enabled: true
+# If set, the clients' Service is a LoadBalancer of this class.
+loadBalancerClass: ""

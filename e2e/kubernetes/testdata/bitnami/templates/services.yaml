@@ -7,7 +7,12 @@ metadata:
   name: {{ $.Release.Name }}{{ $suffix }}
   labels: {{- include "selector" $ | nindent 4 }}
 spec:
+  {{- if and $.Values.loadBalancerClass (not $suffix) }}
+  type: LoadBalancer
+  loadBalancerClass: {{ $.Values.loadBalancerClass }}
+  {{- else }}
   type: ClusterIP
+  {{- end }}
   {{- if $suffix }}
   clusterIP: None
   publishNotReadyAddresses: true
