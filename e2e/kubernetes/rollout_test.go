@@ -53,11 +53,12 @@ func TestRolloutWithMemberDown(t *testing.T) {
 	}
 
 	c.during(t, "the safe order", func() {
-		zsh.refuses(t, ns, inNamespace(ns, operations.block(t, "resume-rollout")), failureWord)
+		resume := edit(t, inNamespace(ns, operations.block(t, "resume-rollout")), "NUMBER", "0")
+		zsh.refuses(t, ns, resume, failureWord)
 		operations.runIn(t, ns, "hold-rollout")
 		applyBase(t, ns, noPausePatch+"components: [../components/heal]\n"+
 			"configMapGenerator:\n- {name: etcd, behavior: merge, literals: [replace-after=5s]}\n")
-		operations.runIn(t, ns, "resume-rollout")
+		bash.succeeds(t, resume)
 		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
 	}).atLeast(t, 2, 2)
