@@ -20,7 +20,7 @@ func TestAskRecords(t *testing.T) {
 		{"unreachable", barrier.PeerView{Status: barrier.Unreachable}, barrier.ThisRun, recheckUnreachable},
 		{"unreachable, a request a while ago", barrier.PeerView{Status: barrier.Unreachable, Contacted: true}, barrier.ThisRun, recheckInterval},
 		{"connects only one way", barrier.PeerView{Status: barrier.Unreachable, OneWay: true}, barrier.ThisRun, 250 * time.Millisecond},
-		{"unreachable, and committed", barrier.PeerView{Status: barrier.Unreachable, Committed: true}, barrier.ThisRun, 0},
+		{"unreachable, and committed", barrier.PeerView{Status: barrier.Unreachable, CommittedToMyRoster: true}, barrier.ThisRun, 0},
 		{"unreachable, and left out", barrier.PeerView{Status: barrier.Unreachable, LeftOut: true}, barrier.ThisRun, 0},
 		{"another plan", barrier.PeerView{Status: barrier.OtherPlan}, barrier.ThisRun, recheckInterval},
 		{"an etcd", barrier.PeerView{Status: barrier.Inconclusive}, barrier.ThisRun, recheckInterval},

@@ -374,7 +374,7 @@ func (m Machine) View() View {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
 			Member: k.member, Status: m.status(&k.lastProbe), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), Committed: k.committed, StableList: k.listStable, Last: k.lastProbe,
+			Agreed: p != nil && m.agreed(k, p, v.Roster), CommittedToMyRoster: k.committed, StableList: k.listStable, Last: k.lastProbe,
 		}
 		v.Extension = max(v.Extension, k.lastProbe.extension)
 		if v.Peers[i].Status == OtherCluster && m.State == Prepared {

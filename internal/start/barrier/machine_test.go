@@ -323,7 +323,7 @@ func TestCommitted(t *testing.T) {
 			for _, s := range tt.seen {
 				m = m.Observe(round(s), 0)
 			}
-			if got := m.View().Peers[0].Committed; got != tt.want {
+			if got := m.View().Peers[0].CommittedToMyRoster; got != tt.want {
 				t.Errorf("got %t", got)
 			}
 		})
@@ -331,8 +331,8 @@ func TestCommitted(t *testing.T) {
 	// Sightings before this member's own commit count, if they are of the same roster.
 	m := NewMachine(start(Prepared)).Observe(round(c, committedTo(agentAt("c2", "1", Committed), abc(diskX, diskB, diskC))),
 		0).Commit(allThree())
-	if v := m.View(); !v.Peers[0].Committed || v.Peers[1].Committed {
-		t.Errorf("after the commit: b %t, c %t", v.Peers[0].Committed, v.Peers[1].Committed)
+	if v := m.View(); !v.Peers[0].CommittedToMyRoster || v.Peers[1].CommittedToMyRoster {
+		t.Errorf("after the commit: b %t, c %t", v.Peers[0].CommittedToMyRoster, v.Peers[1].CommittedToMyRoster)
 	}
 }
 
@@ -413,7 +413,7 @@ func TestStepNeedsANewRound(t *testing.T) {
 	fresh("after a round", true)
 	m = NewMachine(start(Waiting)).Observe(all, 0).Replan(trio())
 	fresh("after a plan", false)
-	if v := m.View(); v.Peers[0].Status != Unreachable || v.Peers[0].Committed {
+	if v := m.View(); v.Peers[0].Status != Unreachable || v.Peers[0].CommittedToMyRoster {
 		t.Errorf("a new plan remembers %v", v.Peers[0].Status)
 	}
 }
@@ -460,7 +460,7 @@ func TestLeftOut(t *testing.T) {
 func TestFormat1Seed(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
-	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].Committed || v.ClusterID != "c1" {
+	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].CommittedToMyRoster || v.ClusterID != "c1" {
 		t.Errorf("got %+v; want cluster c1, the first peer Unstarted, and the second not committed", v)
 	}
 }
@@ -542,7 +542,8 @@ func TestMachineString(t *testing.T) {
 		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
 		for _, p := range v.Peers {
 			reply := p.Last.Answer
-			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.OnPendingSeed, p.Committed, p.StableList, reply.Nonce, reply.Disk,
+			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.OnPendingSeed, p.CommittedToMyRoster,
+				p.StableList, reply.Nonce, reply.Disk,
 				reply.Proposal, reply.Roster)
 		}
 		known := string(text)
