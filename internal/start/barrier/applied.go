@@ -15,9 +15,10 @@ type LogState int
 
 // The values of LogState.
 const (
-	LogUnknown  LogState = iota // it was not asked, or gave none of etcd's answers
-	LogApplying                 // it is still applying its log
-	LogApplied                  // it has applied its log, but may have missed later entries
+	LogUnknown      LogState = iota // it was not asked, or did not answer
+	LogUnrecognized                 // its answer is none of etcd's, as from a proxy
+	LogApplying                     // it is still applying its log
+	LogApplied                      // it has applied its log, but may have missed later entries
 )
 
 // etcd's answers to the renewal of a lease that does not exist.
@@ -46,6 +47,7 @@ func (s *ProbeResult) checkLog(ctx context.Context, session *session) {
 		s.Log = LogApplying
 		return
 	case !leader && !resp.is(http.StatusBadRequest, leaseNotPrimary):
+		s.Log = LogUnrecognized
 		s.Detail = "an unknown answer to POST /leases: HTTP " + strconv.Itoa(resp.status)
 		return
 	}

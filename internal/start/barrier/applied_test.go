@@ -58,11 +58,11 @@ func TestOnlyEtcdsAnswersShowItsLog(t *testing.T) {
 		"the leader":          {failsWith(http.StatusNotFound, "lease not found"), LogApplied, true},
 		"a follower":          {failsWith(http.StatusBadRequest, "not a primary lessor"), LogApplied, false},
 		"a replay":            {failsWith(http.StatusRequestTimeout, leasehttp.ErrLeaseHTTPTimeout.Error()), LogApplying, false},
-		"no such route":       {http.NotFound, LogUnknown, false},
-		"another bad request": {failsWith(http.StatusBadRequest, "error reading body"), LogUnknown, false},
-		"a proxy's timeout":   {failsWith(http.StatusRequestTimeout, "timeout"), LogUnknown, false},
-		"another status":      {failsWith(http.StatusBadGateway, "lease not found"), LogUnknown, false},
-		"success":             {func(http.ResponseWriter, *http.Request) {}, LogUnknown, false},
+		"no such route":       {http.NotFound, LogUnrecognized, false},
+		"another bad request": {failsWith(http.StatusBadRequest, "error reading body"), LogUnrecognized, false},
+		"a proxy's timeout":   {failsWith(http.StatusRequestTimeout, "timeout"), LogUnrecognized, false},
+		"another status":      {failsWith(http.StatusBadGateway, "lease not found"), LogUnrecognized, false},
+		"success":             {func(http.ResponseWriter, *http.Request) {}, LogUnrecognized, false},
 		"no answer":           {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, LogUnknown, false},
 	} {
 		t.Run(name, func(t *testing.T) {
