@@ -182,3 +182,19 @@ func TestRootWithoutCapabilities(t *testing.T) {
 	m.await("etcdctl put greeting hello")
 	m.Each(m.hosts, m.wantGreeting)
 }
+
+func TestWarningOfASeedThatStaysRoots(t *testing.T) {
+	t.Parallel()
+	c := newClusterOfOne(t)
+	h := c.hosts[0]
+	seed := func(owner, capabilities string) string {
+		h.Wipe("data")
+		h.MustRun("install", "-d", "-m", "777", "-o", owner, "data")
+		limited := []string{"--inh-caps=-all", "--bounding-set=" + capabilities, etcdinit}
+		return output(h.WantStatus(0, "setpriv", append(limited, c.initArgs()...)...))
+	}
+	const warning = "the seed stays root's"
+	assert.Contains(t, seed("1000", "-chown"), warning)
+	assert.NotContains(t, seed("0", "-chown"), warning)
+	assert.NotContains(t, seed("1000", "-kill"), warning)
+}
