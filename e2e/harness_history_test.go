@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -141,4 +142,20 @@ func (c *cluster) noPanic(nodes ...*node) {
 func lastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return lines[len(lines)-1]
+}
+
+// eventuallyWrites waits for writes through each of the hosts.
+func (c *cluster) eventuallyWrites(hosts ...*lab.Host) (acks []ack) {
+	c.t.Helper()
+	for _, h := range hosts {
+		c.Eventually(h.Name+" acknowledges a write", 30*time.Second, func() error {
+			a, ok := write(h, h.Name+"-"+time.Now().Format("150405.000"))
+			if !ok {
+				return errors.New("no answer")
+			}
+			acks = append(acks, a)
+			return nil
+		})
+	}
+	return acks
 }
