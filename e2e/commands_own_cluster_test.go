@@ -18,22 +18,22 @@ func TestCommandsWithAStaleList(t *testing.T) {
 	for _, version := range minors("3.6") {
 		t.Run(version, func(t *testing.T) {
 			c := lab.NewCluster(t, lab.Shape{Family: "4", ByAddress: true})
-			ours, stranger := c.Nodes("m", 1, 3), c.Node("reused")
+			ours, outsider := c.Nodes("m", 1, 3), c.Node("reused")
 			var procs []*lab.Proc
 			for _, h := range ours {
 				procs = append(procs, h.Etcd(version, c.StockArgs(h, ours, "data", "new")...))
 			}
-			stranger.Etcd(version, c.StockArgs(stranger, []*lab.Host{stranger}, "data", "new")...)
-			c.Healthy(append(slices.Clone(ours), stranger)...)
-			stranger.Put("key", "old")
-			stranger.Put("key", "new")
+			outsider.Etcd(version, c.StockArgs(outsider, []*lab.Host{outsider}, "data", "new")...)
+			c.Healthy(append(slices.Clone(ours), outsider)...)
+			outsider.Put("key", "old")
+			outsider.Put("key", "new")
 
 			h := ours[0]
 			h.Write("password", "secret\n")
 			h.MustRun("mkdir", "backups")
 			h.Write("etcd.yaml", "name: m1\ndata-dir: data\nlisten-client-urls: http://0.0.0.0:2379\n"+
 				"advertise-client-urls: "+c.URL(h, 2379)+"\ninitial-advertise-peer-urls: "+c.URL(h, 2380)+"\n"+
-				"initial-cluster: m1="+c.URL(h, 2380)+",m2="+c.URL(ours[1], 2380)+",reused="+c.URL(stranger, 2380)+"\n")
+				"initial-cluster: m1="+c.URL(h, 2380)+",m2="+c.URL(ours[1], 2380)+",reused="+c.URL(outsider, 2380)+"\n")
 			run := func(status int, want string, args ...string) {
 				t.Helper()
 				res := h.WantStatus(status, etcdinit, append(args, "--config-file=etcd.yaml", "--password-file=password", "--timeout=30s")...)
@@ -42,11 +42,11 @@ func TestCommandsWithAStaleList(t *testing.T) {
 				}
 			}
 			run(0, "is on now", "auth", "enable")
-			run(0, "is on now", "auth", "enable", "--endpoints="+c.URL(stranger, 2379))
-			run(40, "more than one cluster", "defrag", "--compact", "--endpoints="+c.URL(h, 2379)+","+c.URL(stranger, 2379))
+			run(0, "is on now", "auth", "enable", "--endpoints="+c.URL(outsider, 2379))
+			run(40, "more than one cluster", "defrag", "--compact", "--endpoints="+c.URL(h, 2379)+","+c.URL(outsider, 2379))
 			// Through a proxy, only a user may ask for the cluster ID.
 			proxy := "127.0.0.1:23790"
-			h.Etcd(version, "grpc-proxy", "start", "--listen-addr="+proxy, "--endpoints="+c.URL(stranger, 2379))
+			h.Etcd(version, "grpc-proxy", "start", "--listen-addr="+proxy, "--endpoints="+c.URL(outsider, 2379))
 			h.Setenv("ETCDCTL_ENDPOINTS", "http://"+proxy)
 			run(40, "ETCDCTL_ENDPOINTS names another cluster", "defrag", "--compact")
 			h.Setenv("ETCDCTL_ENDPOINTS", "")
@@ -56,7 +56,7 @@ func TestCommandsWithAStaleList(t *testing.T) {
 			procs[0].Kill()
 			run(0, " from m", "snapshot", "save", "backups")
 			run(34, "2 of 3 voters are healthy", "members")
-			wantAll(t, "the other cluster's history", stranger.Etcdctl("--user=root:secret", "get", "key", "--rev=2"), "old")
+			wantAll(t, "the other cluster's history", outsider.Etcdctl("--user=root:secret", "get", "key", "--rev=2"), "old")
 
 			h.Etcd(version, c.StockArgs(h, ours[:1], "empty", "new")...)
 			c.Healthy(h)

@@ -176,7 +176,7 @@ func (c *cluster) leadsTo(m1 *lab.Host) *lab.Zone {
 
 // frozenReleases starts an agent on each host, and returns when all have committed and one of
 // them is held for a while where it removes its mark: the first that knows that all disks are
-// bound. It gives no answers meanwhile.
+// committed. It gives no answers meanwhile.
 func (c *cluster) frozenReleases(first time.Duration) (procs []*lab.Proc, frozen int) {
 	c.t.Helper()
 	for _, h := range c.hosts {

@@ -95,8 +95,8 @@ func newForecastCluster(t *testing.T, secure bool) *forecastCluster {
 			c.node.Etcdctl(strings.Fields(args)...)
 		}
 		c.node.Write("password", "secret\n")
-		stranger, _ := c.NewCA("stranger").Issue([]string{"stranger"}, nil)
-		c.node.Write("pki/stranger.crt", stranger)
+		outsider, _ := c.NewCA("outsider").Issue([]string{"outsider"}, nil)
+		c.node.Write("pki/outsider.crt", outsider)
 	}
 	c.node.MustRun("mkdir", "snapshots")
 	c.save(procs[2])
@@ -176,7 +176,7 @@ func (c *forecastCluster) newCase(seed uint64) *forecastCase {
 			"wrong password": fc.set("USER", "root:wrong"),
 			"unknown user":   fc.set("USER", "nobody:secret"),
 			"not root":       fc.set("USER", "reader:secret"),
-			"wrong CA":       fc.set("CACERT", "pki/stranger.crt"),
+			"wrong CA":       fc.set("CACERT", "pki/outsider.crt"),
 			"password file": func() {
 				fc.env["ETCDINIT_USER"] = ""
 				fc.env["ETCDINIT_PASSWORD_FILE"] = "password"

@@ -28,7 +28,7 @@ type verdict struct {
 	acked    int // writes
 	calls    int
 	serving  int // members at the end
-	fed      int // members that got their database from another one
+	copies   int // members that got their database from another one
 	counts   counts
 	took     time.Duration
 	log      []string
@@ -78,7 +78,7 @@ func play(t *testing.T, s *schedule, binary string, loud bool) *verdict {
 	if !c.failed {
 		c.finish(ctx)
 	}
-	v.took, v.fed, v.counts = c.now(), int(c.fed.Load()), c.counts
+	v.took, v.copies, v.counts = c.now(), int(c.copies.Load()), c.counts
 	v.acked = len(c.ledger.acknowledged())
 	for _, r := range c.history.all() {
 		v.calls++
@@ -250,9 +250,9 @@ func (a *tally) play(t *testing.T, list []uint64, binary string, judge func(t *t
 
 func (a *tally) print(t *testing.T) {
 	t.Helper()
-	acked, wrote, bad, fed, served := 0, 0, 0, 0, 0
+	acked, wrote, bad, copies, served := 0, 0, 0, 0, 0
 	for _, v := range a.verdicts {
-		acked, fed = acked+v.acked, fed+v.fed
+		acked, copies = acked+v.acked, copies+v.copies
 		if v.acked > 0 {
 			wrote++
 		}
@@ -269,9 +269,9 @@ func (a *tally) print(t *testing.T) {
 	if wrote*5 < len(a.verdicts)*4 {
 		t.Errorf("only %d of %d schedules have acknowledged a write: the run shows too little", wrote, len(a.verdicts))
 	}
-	if fed == 0 && len(a.verdicts) >= defaultSeeds {
-		t.Error("no joining member was fed, so the run proves too little")
+	if copies == 0 && len(a.verdicts) >= defaultSeeds {
+		t.Error("no joining member got a copy, so the run proves too little")
 	}
-	t.Logf("torture: %d schedules, %d with acknowledged writes (%d in all), %d members fed, %d schedules with findings",
-		len(a.verdicts), wrote, acked, fed, bad)
+	t.Logf("torture: %d schedules, %d with acknowledged writes (%d in all), %d database copies, %d schedules with findings",
+		len(a.verdicts), wrote, acked, copies, bad)
 }

@@ -37,7 +37,7 @@ func TestClusterID(t *testing.T) {
 		Sort([]Seat{{"5ea0", disk("a")}}).ClusterID("d1"),
 	} {
 		if seen[other] {
-			t.Errorf("another birth has the ID %x too", other)
+			t.Errorf("another bootstrap has the ID %x too", other)
 		}
 		seen[other] = true
 	}

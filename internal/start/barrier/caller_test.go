@@ -78,7 +78,7 @@ func TestRefusals(t *testing.T) {
 			there.ClientCertFile, there.ClientKeyFile = c.CertFile, c.KeyFile
 		}, "lacks the extended key usage serverAuth", ""},
 		{"of another CA", func(_, there *peertls.Config) {
-			c := other.Issue("stranger", certtest.Loopback())
+			c := other.Issue("outsider", certtest.Loopback())
 			there.ClientCertFile, there.ClientKeyFile = c.CertFile, c.KeyFile
 		}, "", "signed by CN=another CA"},
 		{"expired", func(_, there *peertls.Config) {

@@ -267,19 +267,19 @@ func TestEtcdOfProposedRosterCounts(t *testing.T) {
 		t.Errorf("of my last proposal: %+v", p)
 	}
 	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), c); p.OnPendingSeed {
-		t.Error("of a birth that nobody has told of")
+		t.Error("of a bootstrap that nobody has told of")
 	}
 	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Committed)); !p.OnPendingSeed || !p.Agreed {
-		t.Errorf("of the birth that c is bound to: %+v", p)
+		t.Errorf("of the bootstrap that c is committed to: %+v", p)
 	}
 	if p := view(whole, etcdAt("b1", "c9"), c); p.OnPendingSeed || p.Agreed {
-		t.Error("of another birth")
+		t.Error("of another bootstrap")
 	}
 	if p := view(NewMachine(start(Prepared)), etcdAt("b1", "c9"), agentAt("c2", "nc", Committed)); p.OnPendingSeed || p.Agreed {
-		t.Error("of another birth than the one that c is bound to")
+		t.Error("of another bootstrap than the one that c is committed to")
 	}
 	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Released)); p.OnPendingSeed {
-		t.Error("of the birth that c is released under: nothing is counted then")
+		t.Error("of the bootstrap that c is released under: nothing is counted then")
 	}
 	// The proposal is made as soon as the disk has its ID: peers get it.
 	fresh := NewMachine(start(Waiting)).Observe(round(b, c), 0).Prepare(diskA)
@@ -502,7 +502,7 @@ func TestPlan(t *testing.T) {
 	}
 	p.Self = "ff"
 	if got := p.Me(); got.ID != "ff" || got.Name != "" || len(p.Others()) != 3 {
-		t.Errorf("a stranger is %+v", got)
+		t.Errorf("an outsider is %+v", got)
 	}
 }
 
@@ -512,7 +512,7 @@ func TestMachineString(t *testing.T) {
 	b, all := agentAt("b1", "nb", Prepared), proposed("me", "nb", "nc")
 	elsewhere := agentAt("b1", "nb", Prepared)
 	elsewhere.Answer.Disk = diskX
-	sightings := []ProbeResult{
+	results := []ProbeResult{
 		unreachable("b1"),
 		{Peer: "b1", Kind: Garbage},
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
@@ -530,7 +530,7 @@ func TestMachineString(t *testing.T) {
 	var machines []Machine
 	for _, state := range []State{Waiting, Prepared, Committed, Released} {
 		machines = append(machines, NewMachine(start(state)), NewMachine(start(state)).Observe(round(unreachable("b1"), unreachable("c2")), 0))
-		for _, s := range sightings {
+		for _, s := range results {
 			once := NewMachine(start(state)).Observe(round(s, c), time.Second)
 			machines = append(machines, once, once.Observe(round(s, c), time.Hour), once.Observe(round(s, unreachable("c2")), time.Hour),
 				once.Observe(round(unreachable("b1"), c), time.Second))

@@ -46,7 +46,7 @@ func TestProof(t *testing.T) {
 			p.Status, p.Last.Answer.Withdrawn, p.Last.Answer.Nonce = s, []string{"c0ffee"}, run1
 		}
 	}
-	bound := func(p *PeerView) { // to another roster
+	committed := func(p *PeerView) { // to another roster
 		p.Status, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks[1:], run1
 	}
 	look := func(peers map[string]func(*PeerView)) *View {
@@ -130,7 +130,10 @@ func TestProof(t *testing.T) {
 			},
 			time.Second, false, "d is running",
 		},
-		{"one has another roster", []peers{{"b": pending(run1), "c": bound}, {"b": pending(run1), "c": bound}}, time.Second, false, "only 2"},
+		{
+			"one has another roster", []peers{{"b": pending(run1), "c": committed}, {"b": pending(run1), "c": committed}},
+			time.Second, false, "only 2",
+		},
 		{
 			"withdrawn, and waits",
 			[]peers{{"b": pending(run1), "c": withdrawn(IsWaiting)}, {"b": pending(run1), "c": withdrawn(IsWaiting)}},

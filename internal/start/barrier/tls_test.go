@@ -36,7 +36,7 @@ func TestCertificateFindings(t *testing.T) {
 		{"expired", ca.Issue("expired", expired), []string{"expired at "}},
 		{"not yet", ca.Issue("early", early), []string{"valid only from", "clock"}},
 		{"client only", ca.Issue("client", client), []string{"serverAuth"}},
-		{"another CA", other.Issue("stranger", certtest.Loopback()), []string{"signed by CN=another CA", "does not know"}},
+		{"another CA", other.Issue("outsider", certtest.Loopback()), []string{"signed by CN=another CA", "does not know"}},
 		{"all at once", ca.Issue("worst", worst), []string{"does not cover 127.0.0.1", "192.0.2.1", "expired at "}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -73,10 +73,10 @@ func TestMutual(t *testing.T) {
 	ca, other := certtest.NewAuthority(t, "the CA"), certtest.NewAuthority(t, "another CA")
 	urls := freeURLs(t, "https", 2)
 	startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
-	stranger := other.Issue("stranger", certtest.Loopback())
-	stranger.CAFile = ca.Path
-	if p := startAt(t, urls, 0, stranger).Round(t.Context()).Peers[0]; p.Status != Unreachable {
-		t.Errorf("a stranger is answered: %v", p.Status)
+	outsider := other.Issue("outsider", certtest.Loopback())
+	outsider.CAFile = ca.Path
+	if p := startAt(t, urls, 0, outsider).Round(t.Context()).Peers[0]; p.Status != Unreachable {
+		t.Errorf("an outsider is answered: %v", p.Status)
 	}
 }
 

@@ -48,7 +48,7 @@ func (w *world) calmReason(at places, plan int8) string {
 		case l.hand:
 			return "etcd was started on a pending seed"
 		case l.plan != plan:
-			return "bound to another plan"
+			return "committed to another plan"
 		}
 		for _, s := range l.roster {
 			if where := w.whereIs(at, n+1, s.Member, plan); where != "" {
@@ -242,8 +242,8 @@ func (w *world) dump() string {
 	}
 	for i := range w.nLives {
 		l := &w.lives[i]
-		fmt.Fprintf(&b, "life %d: %s plan %d %v bound %b released %b forked %b lost %b entries %b hand %t\n",
-			i+1, l.cluster, l.plan, l.roster, l.bound, l.released, l.forked, l.lost, l.entries, l.hand)
+		fmt.Fprintf(&b, "life %d: %s plan %d %v committed %b released %b forked %b lost %b entries %b hand %t\n",
+			i+1, l.cluster, l.plan, l.roster, l.committed, l.released, l.forked, l.lost, l.entries, l.hand)
 	}
 	return b.String()
 }
