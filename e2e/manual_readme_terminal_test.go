@@ -47,7 +47,7 @@ func exampleUnitCommand(t *testing.T) string {
 // wantWholeBlock fails unless one block of the page is the screen. IDs, roles, figures and column widths may differ.
 func wantWholeBlock(t *testing.T, page *pagetest.Page, screen string) {
 	t.Helper()
-	variable := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|\b(leader|voter)\b|  +[0-9][0-9.]*| +`)
+	variable := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|\b(leader|voter)\b|  +\d[0-9.]*| +`)
 	block := variable.ReplaceAllString("```\n"+screen+"```", "#")
 	if !strings.Contains(variable.ReplaceAllString(page.Text, "#"), block) {
 		t.Errorf("%s has no block with this screen:\n%s", page.Path, screen)
@@ -156,7 +156,7 @@ func TestReadmeWithMistakes(t *testing.T) {
 	m.stop(first)
 	refusal := first.WantStatus(31, "sh", "-c", exampleUnitCommand(t)).Stderr
 	assert.Contains(t, refusal, "chown -R")
-	for _, step := range regexp.MustCompile(`(?m)^  \d\. (.*)`).FindAllStringSubmatch(refusal, -1) {
+	for _, step := range regexp.MustCompile(`(?m)^ {2}\d\. (.*)`).FindAllStringSubmatch(refusal, -1) {
 		m.sh(first, step[1])
 	}
 	m.launch(first, exampleUnitCommand(t))

@@ -131,7 +131,8 @@ func TestProof(t *testing.T) {
 			time.Second, false, "d is running",
 		},
 		{
-			"one has another roster", []peers{{"b": pending(run1), "c": committed}, {"b": pending(run1), "c": committed}},
+			"one has another roster",
+			[]peers{{"b": pending(run1), "c": committed}, {"b": pending(run1), "c": committed}},
 			time.Second, false, "only 2",
 		},
 		{
