@@ -35,7 +35,7 @@ remote-control:
 `
 
 // startUnbound runs a caching resolver in front of the cluster's name server.
-func (c *cluster) startUnbound() *lab.Host {
+func startUnbound(c *cluster) *lab.Host {
 	c.t.Helper()
 	h := c.Node("cache")
 	h.Write("unbound.conf", fmt.Sprintf(unboundConfig, h.Addr4(), c.dns.Addr4(), c.Home))
@@ -66,7 +66,7 @@ func TestLateRecordsBehindACache(t *testing.T) {
 	var zone atomic.Pointer[lab.Zone]
 	zone.Store(c.Zone(nil))
 	c.Script(c.dns, func(q lab.Query) *dns.Msg { return withHourTTL(zone.Load().Answer(q)) })
-	cache := c.startUnbound()
+	cache := startUnbound(c.cluster)
 	c.UseDNS(all, cache)
 	flush := func(name string) { cache.MustRun(c.Tool("unbound-control"), "-c", "unbound.conf", "flush", name) }
 	wantCacheHint := func(h *lab.Host, status int, command string) {

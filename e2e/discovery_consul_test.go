@@ -18,7 +18,7 @@ import (
 // startConsul runs a Consul server on the DNS host, and an agent with this service on each member.
 // Each member's resolver forwards .consul to its own agent. All agents turn on the setting, which is
 // SECTION.KEY.
-func (c *cluster) startConsul(service, setting string) {
+func startConsul(c *cluster, service, setting string) {
 	c.t.Helper()
 	section, key, _ := strings.Cut(setting, ".")
 	agent := func(h *lab.Host, flags ...string) {
@@ -37,7 +37,7 @@ func (c *cluster) startConsul(service, setting string) {
 }
 
 // forwardWithoutEDNS serves Consul's answers on the DNS host, like a systemd-resolved that has given up EDNS0.
-func (c *cluster) forwardWithoutEDNS() {
+func forwardWithoutEDNS(c *cluster) {
 	c.Script(c.dns, func(q lab.Query) *dns.Msg {
 		network := "udp"
 		if q.TCP {
@@ -61,7 +61,7 @@ func TestConsul(t *testing.T) {
 	source := strings.Trim(strings.TrimPrefix(span(t, page, "--discovery 'srv://service.consul"), "--discovery "), "'")
 	c := newCluster(t, shape{size: 5, family: "4"})
 	c.withoutSRV()
-	c.startConsul(span(t, page, `{"service"`), span(t, page, "dns_config."))
+	startConsul(c, span(t, page, `{"service"`), span(t, page, "dns_config."))
 	start := func(h *lab.Host, flags ...string) *lab.Proc {
 		args := c.InitArgs(c.hosts, "3m", append(flags, "--discovery", source)...)
 		if out := output(h.WantStatus(0, etcdinit, args...)); strings.Contains(out, "does not resolve") {
@@ -81,7 +81,7 @@ func TestConsul(t *testing.T) {
 	c.hosts[0].Put("key", "value")
 	before := list(t, c.hosts[0])
 
-	c.forwardWithoutEDNS()
+	forwardWithoutEDNS(c)
 	lost.MustRun(etcdinit, "discover", "--config-file=etcd.yaml", "--size=5", "--timeout=20s", "--discovery", source,
 		"--dns-server", c.dns.Addr4().String())
 

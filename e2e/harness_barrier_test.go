@@ -82,20 +82,6 @@ func (c *cluster) staysIn(h *lab.Host, want state) {
 	c.wantDisk(h, want)
 }
 
-func (c *cluster) wantDisk(h *lab.Host, s state) {
-	c.t.Helper()
-	if s == waiting || s == prepared {
-		c.wantUntouched(h)
-		if _, err := h.Stat("data/.etcdinit-disk"); (err == nil) != (s == prepared) {
-			c.t.Fatalf("the disk of %s is not that of a %s agent: disk ID: %v", h.Name, s, err)
-		}
-		return
-	}
-	if !seeded(h) || pending(h) != (s == committed) {
-		c.t.Fatalf("the disk of %s is not that of a %s agent: seeded %t, pending %t", h.Name, s, seeded(h), pending(h))
-	}
-}
-
 // held starts an agent that is stopped for a minute at its first call of a system call.
 func (c *cluster) held(h *lab.Host, call string) *lab.Proc {
 	c.t.Helper()
@@ -168,12 +154,6 @@ func (c *cluster) clusterID() string {
 	return "cluster"
 }
 
-// leadsTo is the zone in which the name m1 points to a host.
-func (c *cluster) leadsTo(m1 *lab.Host) *lab.Zone {
-	return lab.NewZone("example.org", time.Second).SRV("_etcd-server", 2380, c.hosts...).
-		RoundRobin("m1", m1).Addrs(c.hosts[1:]...)
-}
-
 // frozenReleases starts an agent on each host, and returns when all have committed and one of
 // them is held for a while where it removes its mark: the first that knows that all disks are
 // committed. It gives no answers meanwhile.
@@ -201,17 +181,4 @@ func (c *cluster) frozenReleases(first time.Duration) (procs []*lab.Proc, frozen
 		}
 	}
 	return procs, frozen
-}
-
-// diskOf is the ID of the disk that a host's seed was made on.
-func (c *cluster) diskOf(h *lab.Host) string {
-	c.t.Helper()
-	var record struct {
-		DiskID string `json:"diskID"`
-	}
-	h.ReadJSON("data/member/etcdinit-seed.json", &record)
-	if record.DiskID == "" {
-		c.t.Fatalf("no disk ID in the record of %s", h.Name)
-	}
-	return record.DiskID
 }

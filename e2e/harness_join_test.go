@@ -200,3 +200,33 @@ func (w *admissions) wantNoFault(t *testing.T) (added []uint64) {
 	}
 	return w.added
 }
+
+// tracedJoin starts the init of a joining node under a tracer, which injects a fault into a
+// system call; path, if set, is a file that the call must be about.
+func (c *cluster) tracedJoin(h *lab.Host, call, fault, path string, args []string) *lab.Proc {
+	c.t.Helper()
+	trace := []string{"-f", "-qq", "-o", "/dev/null", "-e", "trace=" + call, "-e", "inject=" + call + ":" + fault}
+	if path != "" {
+		trace = append(trace, "-P", c.Home+"/"+path)
+	}
+	return h.Start("/usr/bin/strace", append(append(trace, etcdinit), args...)...)
+}
+
+// joinUntilVoter does what a service does: init, etcd, promote, and again if the learner was
+// removed meanwhile.
+func (c *cluster) joinUntilVoter(h *lab.Host, version string, args []string) *lab.Proc {
+	c.t.Helper()
+	for tries := 1; ; tries++ {
+		h.MustRun(etcdinit, args...)
+		p := h.Etcd(version, "--config-file", "run.yaml")
+		r := h.Run(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml")
+		if r.Status == 0 {
+			return p
+		}
+		if tries == 5 || r.Status != 42 {
+			c.t.Fatalf("%s is not promoted: status %d: %s", h.Name, r.Status, r.Stderr)
+		}
+		c.t.Logf("try %d: %s", tries, r.Stderr)
+		p.Kill()
+	}
+}

@@ -36,9 +36,9 @@ func TestOnlyMembersOnThePeerPort(t *testing.T) {
 		// prepare creates the folder with the secrets on a host, and returns etcd's configuration.
 		prepare func(*cluster, *lab.Host) string
 	}{
-		{"hosts", "example.org", 1, (*cluster).hostsExample},
-		{"chart", podDomain, 0, (*cluster).chartExample},
-		{"kustomize", podDomain, 0, (*cluster).kustomizeExample},
+		{"hosts", "example.org", 1, hostsExample},
+		{"chart", podDomain, 0, chartExample},
+		{"kustomize", podDomain, 0, kustomizeExample},
 	} {
 		t.Run(example.name, func(t *testing.T) {
 			const minor = "3.6"
@@ -48,19 +48,19 @@ func TestOnlyMembersOnThePeerPort(t *testing.T) {
 			c.zone = lab.NewZone(example.domain, time.Second).SRV("_etcd-server-ssl", 2380, c.hosts...).Addrs(c.hosts...)
 			c.CoreDNS(c.dns, c.zone)
 			client := c.Node("client")
-			c.installExample(example.prepare(c, client), client)
+			installExample(c, example.prepare(c, client), client)
 			c.init()
 			server, member := c.hosts[0], c.hosts[1]
 			servers := []*lab.Proc{server.Etcd(minor, "--config-file", "run.yaml"), member.Etcd(minor, "--config-file", "run.yaml")}
 
 			put := fmt.Sprintf("%s --endpoints https://%s:2379 --cacert ca.crt --cert app.crt --key app.key put key private-value",
 				c.Tool("etcd-"+minor+"/etcdctl"), c.zone.FQDN(server))
-			c.awaitOutput(client, put, "OK")
+			awaitOutput(c, client, put, "OK")
 
 			asClient := pagetest.Read(t, securityPage).Block("peer-port")
 			asClient = strings.ReplaceAll(asClient, "etcd-1.example.org", c.zone.FQDN(server))
 			asMember := strings.ReplaceAll(asClient, " app.", " tls.")
-			c.awaitOutput(member, asMember, "peerURLs")
+			awaitOutput(c, member, asMember, "peerURLs")
 			refused := withSecrets(client, asClient)
 			require.NotContains(t, refused.Stdout, "peerURLs")
 			require.NotZero(t, refused.Status)
@@ -69,9 +69,9 @@ func TestOnlyMembersOnThePeerPort(t *testing.T) {
 				p.Kill()
 			}
 			member.Wipe("data")
-			finish := c.pausedRecovery(minor, server, member)
+			finish := pausedRecovery(c, minor, server, member)
 			download := strings.NewReplacer("/members", barrier.ContentPath)
-			c.awaitOutput(member, download.Replace(asMember), "private-value")
+			awaitOutput(c, member, download.Replace(asMember), "private-value")
 			refused = withSecrets(client, download.Replace(asClient)+" --include")
 			require.NotContains(t, refused.Stdout, "private-value")
 			require.Contains(t, refused.Stdout, "Refused: certificate")
@@ -86,7 +86,7 @@ func withSecrets(h *lab.Host, commands string) lab.Result {
 }
 
 // awaitOutput repeats commands in that folder until they print a text.
-func (c *cluster) awaitOutput(h *lab.Host, commands, want string) {
+func awaitOutput(c *cluster, h *lab.Host, commands, want string) {
 	c.t.Helper()
 	c.Eventually(commands, time.Minute, func() error {
 		if got := withSecrets(h, commands); !strings.Contains(got.Stdout, want) {
@@ -97,7 +97,7 @@ func (c *cluster) awaitOutput(h *lab.Host, commands, want string) {
 }
 
 // installExample gives the members the secrets of a host, and the configuration with the lab's paths.
-func (c *cluster) installExample(config string, from *lab.Host) {
+func installExample(c *cluster, config string, from *lab.Host) {
 	config = regexp.MustCompile(`/etc/etcd[-/](tls|jwt)`).ReplaceAllString(config, c.Home+"/"+secretsFolder)
 	config = regexp.MustCompile(`/var/lib/etcd/\w+`).ReplaceAllString(config, c.Home+"/data")
 	secrets := from.MustRun("tar", "-c", secretsFolder)
@@ -110,7 +110,7 @@ func (c *cluster) installExample(config string, from *lab.Host) {
 
 // pausedRecovery starts a recovery, and suspends the empty node before it can download the database. The
 // survivor therefore keeps offering the database until finish is called.
-func (c *cluster) pausedRecovery(minor string, survivor, empty *lab.Host) (finish func()) {
+func pausedRecovery(c *cluster, minor string, survivor, empty *lab.Host) (finish func()) {
 	args := c.rebirthArgs(minor, "--old-cluster", clusterOf(c.t, survivor), "--timeout", "3m")
 	survivor.Write("late-etcd", fmt.Sprintf(`#!/bin/sh
 until [ "$1" = --version ] || [ -e %[1]s/resume ]; do touch %[1]s/waiting; sleep 0.1; done
@@ -131,18 +131,18 @@ exec %[2]s "$@"`, c.Home, c.Tool("etcd-"+minor)))
 	}
 }
 
-func (c *cluster) hostsExample(h *lab.Host) string {
+func hostsExample(c *cluster, h *lab.Host) string {
 	page := pagetest.Read(c.t, installPage)
 	h.MustRun("sh", "-ec", page.Block("certificates"))
-	c.awaitOutput(h, pagetest.Read(c.t, securityPage).Block("names"), "etcd\n")
+	awaitOutput(c, h, pagetest.Read(c.t, securityPage).Block("names"), "etcd\n")
 	_, config, _ := strings.Cut(page.Block("configure"), "/etc/etcd/etcd.yaml <<'END' &&\n")
 	config, _, _ = strings.Cut(config, "END\n")
 	return config
 }
 
-func (c *cluster) chartExample(h *lab.Host) string {
+func chartExample(c *cluster, h *lab.Host) string {
 	h.MustRun("sh", "-ec", chartSecrets(c.t))
-	c.issueAppCertificate(h)
+	issueAppCertificate(c, h)
 	recipient := strings.TrimSpace(withSecrets(h, "age-keygen -y key.txt").Stdout)
 	config, _ := render(c.t, "helm/helm", "template", "etcd", "../deploy/helm", "--namespace=etcd", "--kube-version=1.33.0",
 		"--values=../deploy/helm/examples/production.yaml", "--set=backup.encryption.recipients={"+recipient+"}")
@@ -156,14 +156,14 @@ func chartSecrets(t *testing.T) string {
 }
 
 // kustomizeExample stands in for cert-manager, and takes the page's step.
-func (c *cluster) kustomizeExample(h *lab.Host) string {
+func kustomizeExample(c *cluster, h *lab.Host) string {
 	config, dnsNames := render(c.t, "kustomize/kustomize", "build", "../deploy/kubernetes/overlays/tls")
 	ca := c.NewCA("etcd CA")
 	cert, key := ca.Issue(dnsNames, nil)
 	for name, content := range map[string]string{"ca.crt": ca.PEM(), "ca.key": ca.KeyPEM(), "tls.crt": cert, "tls.key": key} {
 		h.Write(secretsFolder+"/"+name, content)
 	}
-	c.issueAppCertificate(h)
+	issueAppCertificate(c, h)
 
 	step := pagetest.ReadSection(c.t, "../deploy/kubernetes/README.md#keep-clients-off-the-peer-port")
 	section := step.Inline("peer-transport-security") + ":\n"
@@ -171,7 +171,7 @@ func (c *cluster) kustomizeExample(h *lab.Host) string {
 }
 
 // issueAppCertificate issues the manual's certificate for a gRPC client, as app.crt.
-func (c *cluster) issueAppCertificate(h *lab.Host) {
+func issueAppCertificate(c *cluster, h *lab.Host) {
 	block := pagetest.Read(c.t, clientsPage).Block("apiserver-certificate")
 	issued := withSecrets(h, strings.ReplaceAll(block, "apiserver-etcd-client", "app"))
 	require.Zero(c.t, issued.Status, issued.Stderr)
