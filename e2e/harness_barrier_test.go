@@ -40,8 +40,8 @@ const (
 	statePath = "/etcdinit/v2/state"
 )
 
-// says is the answer of a host's agent to every caller that asks for its state.
-func (c *cluster) says(h *lab.Host) (answer, error) {
+// askState requests the state that a host's agent reports to any client.
+func (c *cluster) askState(h *lab.Host) (answer, error) {
 	var a answer
 	url := "http://" + netip.AddrPortFrom(h.Addr4(), 2380).String() + statePath
 	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, url, http.NoBody)
@@ -65,7 +65,7 @@ func (c *cluster) wantState(h *lab.Host, want state) answer {
 	c.t.Helper()
 	var a answer
 	c.Eventually(h.Name+" is "+string(want), 20*time.Second, func() (err error) {
-		if a, err = c.says(h); err == nil && a.State != want {
+		if a, err = c.askState(h); err == nil && a.State != want {
 			err = fmt.Errorf("it says %q", a.State)
 		}
 		return err
@@ -76,7 +76,7 @@ func (c *cluster) wantState(h *lab.Host, want state) answer {
 // staysIn checks that a host's agent keeps its answer, and that its disk agrees.
 func (c *cluster) staysIn(h *lab.Host, want state) {
 	c.t.Helper()
-	if a, err := c.says(h); err != nil || a.State != want {
+	if a, err := c.askState(h); err != nil || a.State != want {
 		c.t.Fatalf("%s says %q, %v; want %q", h.Name, a.State, err, want)
 	}
 	c.wantDisk(h, want)
@@ -129,8 +129,8 @@ func (c *cluster) barrierArgs(more ...string) []string {
 	return c.initArgs(more...)
 }
 
-// meet is a first boot with the barrier.
-func (c *cluster) meet(version string) {
+// bootWithBarrier is a first boot with the barrier.
+func (c *cluster) bootWithBarrier(version string) {
 	c.t.Helper()
 	c.Each(c.hosts, func(h *lab.Host) {
 		h.MustRun(etcdinit, c.barrierArgs()...)
@@ -168,7 +168,7 @@ func (c *cluster) frozenReleases(first time.Duration) (procs []*lab.Proc, frozen
 	frozen = -1
 	c.Eventually("one is held in its release", 10*time.Second, func() error {
 		for i, h := range c.hosts {
-			if _, err := c.says(h); err != nil && pending(h) && procs[i].Running() {
+			if _, err := c.askState(h); err != nil && pending(h) && procs[i].Running() {
 				frozen = i
 				return nil
 			}

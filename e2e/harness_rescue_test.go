@@ -49,10 +49,10 @@ func (c *cluster) runRecovery(version, old string) {
 	})
 }
 
-// endRebirth waits until the recovery has succeeded on all hosts. If one still waits some
+// awaitRecovery waits until the recovery has succeeded on all hosts. If one still waits some
 // seconds after the others, it was killed before its release: then etcd starts there for a
 // while, see TestRebirthLast.
-func (c *cluster) endRebirth(version string, runs map[*lab.Host]*lab.Proc) {
+func (c *cluster) awaitRecovery(version string, runs map[*lab.Host]*lab.Proc) {
 	c.t.Helper()
 	var ended []*lab.Host
 	late := time.Now().Add(8 * time.Second)
