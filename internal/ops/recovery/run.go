@@ -214,7 +214,7 @@ func (r *run) Finish() error {
 		Details: []string{changed.Error()}, Note: "The new cluster has started without these changes.",
 		Hints: []string{
 			"if the wrong volume is mounted, mount the right one and run this again",
-			"otherwise stop etcd here, and move the data aside so that this node can join the new cluster:",
+			"if this node has no data that you need, " + fixcmd.CheckListFirst + ", then stop etcd here and move the data aside for a join:",
 		},
 	}
 	within, wal, err := seed.RebirthDirs(r.dataDir, r.walDir)

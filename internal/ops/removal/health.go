@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -124,7 +125,7 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonAlarm,
 		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
-		Hints: []string{"replace that member first; etcdinit members prints how"},
+		Hints: []string{fixcmd.IfOneHashDiffers + ", replace that member first; etcdinit members prints how"},
 	}
 }
 

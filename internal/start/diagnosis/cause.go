@@ -12,6 +12,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/join"
@@ -161,7 +162,7 @@ func (f *Facts) voterAlarm() exit.Message {
 		m.Commands = []string{f.Commands.FreeQuota(f.Join.Endpoints)}
 		return m
 	}
-	m.Hints = []string{"replace the member whose data is corrupt, then run:"}
+	m.Hints = []string{fixcmd.IfOneHashDiffers + ", replace that member, then run:"}
 	m.Commands = []string{f.Commands.Etcdctl(f.Join.Endpoints) + " alarm disarm"}
 	return m
 }

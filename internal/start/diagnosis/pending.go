@@ -15,7 +15,7 @@ import (
 func disagreement(f *Facts, out decision.Outcome) *exit.Error {
 	m := f.explain(out)
 	m.Hints = f.offerWithout(m.Hints, out)
-	m = f.withRestoreHint(m)
+	m = f.withSnapshotMembers(m)
 	return &exit.Error{Reason: exit.ReasonPeersDisagree, Msg: m.Msg, Details: m.Details, Note: f.Note(), Hints: m.Hints}
 }
 

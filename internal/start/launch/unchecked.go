@@ -99,7 +99,7 @@ func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 		Note:    "Nothing was changed.",
 		Hints: []string{
 			"change etcd's configuration, so that it does not use " + u.Obstacle,
-			"to join as stock etcd, or to start an empty cluster anyway, run " + u.WithoutSetting,
+			"if this member was just added with etcdctl, or this cluster has never run, run " + u.WithoutSetting,
 		},
 	}
 }

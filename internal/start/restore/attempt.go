@@ -169,7 +169,7 @@ func (a *attempt) stageSnapshot(ctx context.Context, choice Choice) error {
 		if !due {
 			return
 		}
-		a.OnWait(progress.Wait{For: "the snapshot " + s.Name, Cause: text}.Within(ctx, progress.Interval))
+		a.OnWait(progress.Wait{For: "the snapshot from " + s.Name, Cause: text}.Within(ctx, progress.Interval))
 		if a.Barrier != nil {
 			a.Barrier.SetContent("a snapshot that it is still reading (" + text + ")")
 		}

@@ -272,12 +272,12 @@ func (a *attempt) startEmpty() error {
 	l := a.config.Location
 	if a.NeverEmpty {
 		e := l.Source.EmptyError()
-		e.Hints = append(e.Hints, "for a first start without a snapshot, set initial-cluster-state to new, and --restore-allow-empty")
+		e.Hints = append(e.Hints, "if this cluster has never run, set initial-cluster-state to new, and --restore-allow-empty")
 		return withNote(e)
 	}
 	if !l.AllowEmpty {
 		e := l.Source.EmptyError()
-		e.Hints = append(e.Hints, "for a first start without a snapshot, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
+		e.Hints = append(e.Hints, "if this cluster has never run, set --restore-allow-empty (ETCDINIT_RESTORE_ALLOW_EMPTY=true)")
 		return withNote(e)
 	}
 	return a.setChoice(locationChoice{empty: true})
