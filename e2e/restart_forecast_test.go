@@ -207,7 +207,7 @@ func (c *forecastCluster) varySource(r *rand.Rand, fc *forecastCase, all []*lab.
 	})
 }
 
-// varyList makes a case with etcd's own list.
+// varyList makes a case with initial-cluster.
 func (c *forecastCluster) varyList(r *rand.Rand, fc *forecastCase) {
 	fc.choices = append(fc.choices, "initial-cluster")
 	own := c.URL(c.node, 2380)

@@ -24,7 +24,7 @@ func (o *nodeOptions) clusterFlags(timeout time.Duration) []cli.Flag {
 
 // clusterConfig has the settings of a command for a running cluster.
 type clusterConfig struct {
-	target   locate.Target // Its Access is not set here. It is taken from commands.
+	target   locate.Target // the cluster to find, without its Access, which commands has
 	commands fixcmd.Commands
 	timeout  time.Duration
 	progress *progress.Display

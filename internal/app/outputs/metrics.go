@@ -112,7 +112,7 @@ func (m *Metrics) encode(o *Outcome) []byte {
 // gauges is a file in Prometheus' text format.
 type gauges struct {
 	bytes.Buffer
-	prefix string // The name of every gauge begins with it.
+	prefix string // the beginning of every gauge's name
 }
 
 // add writes a gauge, unless it has no samples.

@@ -29,13 +29,13 @@ type Outcome struct {
 	Commands []string    `json:"commands,omitempty"`
 	Facts    *exit.Facts `json:"facts,omitempty"`
 	*agent.Result
-	secrets redact.Secrets // They are removed when the outcome is encoded.
+	secrets redact.Secrets // the texts to remove when the outcome is encoded
 }
 
 // Report is the file of --report. The zero value writes nothing.
 type Report struct {
 	Path    string
-	Secrets redact.Secrets // They are removed from the file.
+	Secrets redact.Secrets // the texts to remove from the file
 }
 
 // WriteResult reports a success. After an error, the report writes nothing more, because it cannot

@@ -54,10 +54,10 @@ type Command struct {
 // Flag is a flag as the parser has read it from the command line and the caller's variables.
 type Flag struct {
 	Name      string
-	Variables []string // The one that takes precedence is first.
-	List      bool     // The flag may be repeated. Commas separate the values in its variable.
-	Given     bool     // Values are not the default.
-	Values    []string // A flag that is not a list has one value.
+	Variables []string // the flag's variables, in the order of precedence
+	List      bool     // whether the flag may be repeated, and commas separate the values in its variable
+	Given     bool     // whether Values are not the default
+	Values    []string // one value, unless the flag is a list
 }
 
 // Origin is the kind of place that a setting comes from. A higher one wins.
@@ -75,14 +75,14 @@ const (
 type Setting struct {
 	Value  string
 	Origin Origin
-	File   string // This file of the host has the variable. It is "" if the caller gave the value.
+	File   string // the host's file with the variable; "" if the caller gave the value
 }
 
 // HostValue is a value that a file of the host gives to a variable, to a flag, or to both.
 type HostValue struct {
 	File     string
-	Variable string // It is "" if only the flag gets the value.
-	Flag     string // It is "" if no flag gets the value.
+	Variable string // the variable that gets the value, or ""
+	Flag     string // the flag that gets the value, or ""
 	Value    string
 }
 

@@ -33,7 +33,7 @@ func Info(log *zap.Logger, msg string) {
 
 type core struct {
 	zapcore.Core
-	logged *sync.Map // The keys are the entries so far.
+	logged *sync.Map // the entries so far, as keys
 }
 
 func (c core) first(key string) bool {

@@ -25,7 +25,7 @@ const (
 // Request asks for a restore in place.
 type Request struct {
 	Snapshot    seed.Snapshot
-	Cluster     types.ID // The data of this cluster is discarded.
+	Cluster     types.ID // the cluster whose data is discarded
 	RequestedAt time.Time
 }
 

@@ -10,21 +10,30 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// newThirdVoter is a node that was added to the hosts 2 and 3. Its initial-cluster lacks the latter.
+// The hosts and IDs of a cluster of two, to which this node was added by hand.
+const (
+	addedHost    = 1
+	listedHost   = 2 // the voter that this node's initial-cluster has
+	unlistedHost = 3 // the voter that it lacks
+	addedID      = "91"
+	grownCluster = "a"
+)
+
+// newThirdVoter returns the added node, and its cluster's member list.
 func newThirdVoter(t *testing.T) (b bare, members []listed) {
 	t.Helper()
-	b = newBare(t, 1, 2)
-	return b, append(b.started(2, 3), listed{id: "91", urls: []string{b.url(1)}})
+	b = newBare(t, addedHost, listedHost)
+	return b, append(b.started(listedHost, unlistedHost), listed{id: addedID, urls: []string{b.url(addedHost)}})
 }
 
 func TestThirdVoterWaitsForBothOthers(t *testing.T) {
 	t.Parallel()
 	b, members := newThirdVoter(t)
-	b.runs(t, "a", members, 2)
+	b.runs(t, grownCluster, members, listedHost)
 	r := b.start(t)
 	r.sees("too few voters confirm", "m3: unreachable")
-	b.runs(t, "a", members, 3)
-	assert.Equal(t, "91", r.ok().MemberID)
+	b.runs(t, grownCluster, members, unlistedHost)
+	assert.Equal(t, addedID, r.ok().MemberID)
 }
 
 func TestDryRunOfAThirdVoter(t *testing.T) {
@@ -37,9 +46,9 @@ func TestDryRunOfAThirdVoter(t *testing.T) {
 		require.NoError(t, err)
 		return result.Action
 	}
-	b.runs(t, "a", members, 2)
+	b.runs(t, grownCluster, members, listedHost)
 	assert.Equal(t, WouldWait, dryRun())
-	b.runs(t, "a", members, 3)
+	b.runs(t, grownCluster, members, unlistedHost)
 	assert.Equal(t, WouldKeep, dryRun())
 }
 

@@ -71,7 +71,7 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 	c := &f.Join.Cause
 	me := f.shortName()
 	member := f.memberName(c.Member)
-	mine := f.Join.Mine.ID.String()
+	mine := f.Join.OwnMember.ID.String()
 	switch c.Kind {
 	case join.None:
 	case join.RequestFailed:
@@ -103,7 +103,7 @@ func joinCause(f *Facts, _ decision.Outcome) exit.Message {
 	case join.StillAnswers:
 		return exit.Message{
 			Msg: me + " still runs on another host", Hints: []string{stopOther},
-			Details: []string{exit.Detail("answers at", strings.Join(f.Join.Mine.ClientURLs, ", "))},
+			Details: []string{exit.Detail("answers at", strings.Join(f.Join.OwnMember.ClientURLs, ", "))},
 		}
 	case join.VoterNotDialing:
 		return hinted(member+" has not connected to this node",
@@ -252,7 +252,7 @@ func (f *Facts) blockingLearners() exit.Message {
 	for _, learner := range slices.DeleteFunc(slices.Clone(f.Join.List.Members), func(m etcdclient.Member) bool { return !m.IsLearner }) {
 		text := phrase.Member(cmp.Or(learner.Name, plannedName(f.Plan, learner.PeerURLs)), learner.ID)
 		switch learner.ID {
-		case f.Join.Mine.ID:
+		case f.Join.OwnMember.ID:
 			continue
 		case f.Join.DeadLearner.ID:
 			text += ", unreachable"

@@ -120,13 +120,13 @@ func otherMemberAnswers(e *evidence) bool {
 // learnerRuns reports that another node's learner has started, and is not known to be unreachable.
 func learnerRuns(e *evidence) bool {
 	return slices.ContainsFunc(e.Join.List.Members, func(m etcdclient.Member) bool {
-		return m.IsLearner && m.Started() && m.ID != e.Join.Mine.ID && m.ID != e.Join.DeadLearner.ID
+		return m.IsLearner && m.Started() && m.ID != e.Join.OwnMember.ID && m.ID != e.Join.DeadLearner.ID
 	})
 }
 
 func learnerIsDead(e *evidence) bool {
 	dead, listed := e.Join.List.ByID(e.Join.DeadLearner.ID)
-	return listed && dead.IsLearner && dead.ID != e.Join.Mine.ID
+	return listed && dead.IsLearner && dead.ID != e.Join.OwnMember.ID
 }
 
 // hostOwnsData reports that this host is named like the stored member, and not like the discovered one.

@@ -18,7 +18,7 @@ func joiningFacts(t *testing.T, cause join.Cause) *Facts {
 	cause.Member, cause.Sender, cause.Version = f.Plan.Members[1], f.Plan.Self, "3.6.0"
 	f.EtcdVersion = "3.5.9"
 	f.Join = join.Status{
-		Cause: cause, List: etcdclient.List{ClusterID: 9, Members: f.Plan.Members}, Mine: f.Plan.Self, Endpoints: []string{"http://b:2379"},
+		Cause: cause, List: etcdclient.List{ClusterID: 9, Members: f.Plan.Members}, OwnMember: f.Plan.Self, Endpoints: []string{"http://b:2379"},
 	}
 	return f
 }
@@ -52,7 +52,7 @@ func TestReplacementUnderAlarm(t *testing.T) {
 // TestRefusalAfterRemoval checks that a run that gives up reports the voter that it has removed.
 func TestRefusalAfterRemoval(t *testing.T) {
 	f := joiningFacts(t, join.Cause{Kind: join.RequestFailed, Err: &etcdclient.Error{Reason: etcdclient.Unhealthy, Err: errors.New("down")}})
-	f.Join.Replaced, f.Join.OthersLost = 0xabc, []etcdclient.Member{{Name: "c"}}
+	f.Join.RemovedVoterID, f.Join.OthersLost = 0xabc, []etcdclient.Member{{Name: "c"}}
 	text := f.Refusal(decision.Outcome{Rule: decision.RuleRetryable, Status: exit.Disagree}).Error()
 	if !strings.Contains(text, "member abc") || !strings.Contains(text, "start c with --if-running=replace") {
 		t.Errorf("got %q, want the removed member abc and a hint to replace c", text)

@@ -15,13 +15,13 @@ import (
 // The messages of this file are for a node that was added as a learner, and whose seed is still pending.
 
 func awaitConnections(f *Facts, out decision.Outcome) progress.Wait {
-	what := fmt.Sprintf("the members to connect to this node (%d of %d)", f.Join.Connected, len(f.Join.List.Voters()))
+	what := fmt.Sprintf("the members to connect to this node (%d of %d)", f.Join.ConnectedVoters, len(f.Join.List.Voters()))
 	return await(what, connectedSoFar)(f, out)
 }
 
 func connectedSoFar(f *Facts, _ decision.Outcome) exit.Message {
 	return exit.Message{
-		Msg:     fmt.Sprintf("%d of %d voters have connected to this node so far", f.Join.Connected, len(f.Join.List.Voters())),
+		Msg:     fmt.Sprintf("%d of %d voters have connected to this node so far", f.Join.ConnectedVoters, len(f.Join.List.Voters())),
 		Details: f.connections(),
 	}
 }
@@ -29,7 +29,7 @@ func connectedSoFar(f *Facts, _ decision.Outcome) exit.Message {
 func tooFewConnected(f *Facts, _ decision.Outcome) exit.Message {
 	c := &f.Join
 	return exit.Message{
-		Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.Connected, len(c.List.Voters()), join.ConnectTimeout),
+		Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.ConnectedVoters, len(c.List.Voters()), join.ConnectTimeout),
 		Details: f.connections(),
 		Hints: []string{
 			"check that the members resolve this peer URL to this host, and start this node again once they do",

@@ -18,7 +18,7 @@ func memberDiskLost(f *Facts, out decision.Outcome) *exit.Error {
 		Details: f.entryDetails(), Note: f.joinNote("Starting empty under the old member ID could lose writes."),
 		Hints: []string{mountHint},
 	}
-	f.adviseJoin(e, "if the data is lost", out.Peers, f.removal(out.Peers, f.Join.Mine.ID.String()))
+	f.adviseJoin(e, "if the data is lost", out.Peers, f.removal(out.Peers, f.Join.OwnMember.ID.String()))
 	return e
 }
 

@@ -17,11 +17,11 @@ func (t *Tracker) WillJoin() bool {
 // checkPermission returns an error if the cluster will deny this node's credentials a change of
 // its members. It asks until the cluster has answered once.
 func (t *Tracker) checkPermission(ctx context.Context) error {
-	if t.permitted || !t.WillJoin() {
+	if t.mayChangeMembers || !t.WillJoin() {
 		return nil
 	}
 	err := t.conn.Cluster.MayChange(ctx)
-	t.permitted = err == nil
+	t.mayChangeMembers = err == nil
 	if etcdclient.ReasonOf(err) == etcdclient.Denied {
 		return err
 	}
@@ -31,7 +31,7 @@ func (t *Tracker) checkPermission(ctx context.Context) error {
 // checkSize asks how large the cluster's database is. It must fit here before anything is changed.
 // Otherwise the lost member would be gone, and a learner without data would block all others.
 func (t *Tracker) checkSize(ctx context.Context) {
-	for _, m := range t.remaining() {
+	for _, m := range t.remainingVoters() {
 		if s, err := t.askStatus(ctx, m); err == nil {
 			t.DBSize = s.DBSize
 			t.checkQuota()
@@ -76,7 +76,7 @@ func RequiresVersion(member string) bool { return etcdversion.Parse(member).Cras
 
 // checkUnknownVersion looks for a member for which RequiresVersion holds.
 func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
-	for m, s := range t.answering(ctx) {
+	for m, s := range t.voterStatuses(ctx) {
 		if etcdversion.Parse(s.Version).NewerThanKnown() {
 			t.UntestedVersion = s.Version
 		}
@@ -93,7 +93,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	var member etcdclient.Member
 	var oldest etcdclient.Status
 	answered := 0
-	for m, s := range t.answering(ctx) {
+	for m, s := range t.voterStatuses(ctx) {
 		answered++
 		if etcdversion.Older(t.node.EtcdVersion, s.StorageVersion) {
 			return Cause{Kind: EtcdTooOld, Member: m, Version: s.StorageVersion}
@@ -110,7 +110,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	case here.Minor() < there.Minor() && t.Running.OwnEntry == decision.StartedVoter:
 		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
 		// the cluster within seconds of its removal. A voter that is down may keep it there too.
-		if answered >= len(t.remaining()) {
+		if answered >= len(t.remainingVoters()) {
 			return Cause{Kind: LastOfMinor, Member: member, Version: oldest.Version}
 		}
 	case here.Minor() < there.Minor() && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
@@ -126,7 +126,7 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 // v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
 // It finds such keys only on members that serve the v2 API.
 func (t *Tracker) v2Keys(ctx context.Context) Cause {
-	for m := range t.answering(ctx) {
+	for m := range t.voterStatuses(ctx) {
 		for _, endpoint := range etcdclient.TLSFirst(etcdclient.EndpointsOf(m)) {
 			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
 				return Cause{Kind: V2Keys, Member: m}

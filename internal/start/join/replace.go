@@ -34,7 +34,7 @@ func (t *Tracker) hasEmptyDisk(peerURLs []string) bool {
 // unreachable is not among them.
 func (t *Tracker) findOthersLost(ctx context.Context) {
 	for _, m := range t.List.Voters() {
-		if m.ID == t.Mine.ID || !m.Started() || !t.hasEmptyDisk(m.PeerURLs) {
+		if m.ID == t.OwnMember.ID || !m.Started() || !t.hasEmptyDisk(m.PeerURLs) {
 			continue
 		}
 		if _, err := t.askStatus(ctx, m); err != nil {
@@ -46,11 +46,11 @@ func (t *Tracker) findOthersLost(ctx context.Context) {
 
 // IsLost reports whether the member is this node's entry, or another voter whose disk is lost.
 func (s *Status) IsLost(id types.ID) bool {
-	return id == s.Mine.ID || slices.ContainsFunc(s.OthersLost, func(m etcdclient.Member) bool { return m.ID == id })
+	return id == s.OwnMember.ID || slices.ContainsFunc(s.OthersLost, func(m etcdclient.Member) bool { return m.ID == id })
 }
 
-// remaining lists the voters whose disks are not lost.
-func (t *Tracker) remaining() []etcdclient.Member {
+// remainingVoters lists the voters whose disks are not lost.
+func (t *Tracker) remainingVoters() []etcdclient.Member {
 	return slices.DeleteFunc(t.List.Voters(), func(m etcdclient.Member) bool { return t.IsLost(m.ID) })
 }
 
@@ -67,14 +67,14 @@ func (t *Tracker) remaining() []etcdclient.Member {
 //	is lost at its URL, but sends from another host  | stops
 //	is unhealthy, has an alarm, or is a learner      | stops
 func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
-	if t.Lost != t.Mine.ID {
-		t.Lost = t.Mine.ID
+	if t.LostVoterID != t.OwnMember.ID {
+		t.LostVoterID = t.OwnMember.ID
 		since = 0
 	}
-	before := t.LostWith
-	t.LostWith = nil
+	before := t.OtherLostIDs
+	t.OtherLostIDs = nil
 	for _, m := range t.OthersLost {
-		t.LostWith = append(t.LostWith, m.ID)
+		t.OtherLostIDs = append(t.OtherLostIDs, m.ID)
 		if !slices.Contains(before, m.ID) {
 			since = 0
 		}
@@ -97,10 +97,10 @@ func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 			return
 		}
 	}
-	t.LostSince = cmp.Or(since, now)
+	t.ReplaceableSince = cmp.Or(since, now)
 	t.Running.OthersHealthy = true
-	t.Running.GraceElapsed = now-t.LostSince >= t.node.ReplaceAfter
-	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.LostSince - now)}
+	t.Running.GraceElapsed = now-t.ReplaceableSince >= t.node.ReplaceAfter
+	t.Cause = Cause{Kind: GracePeriod, Since: time.Now().Add(t.ReplaceableSince - now)}
 }
 
 // othersUnhealthy checks that every member that is not lost is a healthy voter, and that all have one leader.
@@ -137,12 +137,12 @@ func (t *Tracker) othersUnhealthy(ctx context.Context) Cause {
 // mayStillRun checks whether the member with this node's URLs may run on another host. If it does
 // not, every other voter that connects to it reaches this process.
 func (t *Tracker) mayStillRun(ctx context.Context) Cause {
-	if _, err := t.askStatus(ctx, t.Mine); err == nil {
+	if _, err := t.askStatus(ctx, t.OwnMember); err == nil {
 		return Cause{Kind: StillAnswers}
 	}
-	callers := t.node.Callers(t.Mine.ID.String(), t.List.ClusterID.String())
-	for _, v := range t.remaining() {
-		if !calledBy(callers, v.ID.String(), t.node.Clock()) {
+	callers := t.node.Callers(t.OwnMember.ID.String(), t.List.ClusterID.String())
+	for _, v := range t.remainingVoters() {
+		if !connectedRecently(callers, v.ID.String(), t.node.Clock()) {
 			return Cause{Kind: VoterNotDialing, Member: v}
 		}
 	}
@@ -155,7 +155,7 @@ func (t *Tracker) mayStillRun(ctx context.Context) Cause {
 func (t *Tracker) trackTraffic(ctx context.Context) Cause {
 	traffic := make(map[link]etcdclient.Contact)
 	quiet := make(map[link]bool)
-	lost := append([]etcdclient.Member{t.Mine}, t.OthersLost...)
+	lost := append([]etcdclient.Member{t.OwnMember}, t.OthersLost...)
 	for _, sender := range lost {
 		for voter, contact := range t.askContacts(ctx, sender.ID).byVoter {
 			l := link{voter, sender.ID}
@@ -163,7 +163,7 @@ func (t *Tracker) trackTraffic(ctx context.Context) Cause {
 			quiet[l] = t.trackQuiet(l, contact.Received)
 		}
 	}
-	for _, voter := range t.remaining() {
+	for _, voter := range t.remainingVoters() {
 		for _, sender := range lost {
 			l := link{voter.ID, sender.ID}
 			now, known := traffic[l]

@@ -14,7 +14,7 @@ func (t *Tracker) checkRevision(ctx context.Context) bool {
 		return true
 	}
 	var highest etcdclient.Status
-	for _, s := range t.answering(ctx) {
+	for _, s := range t.voterStatuses(ctx) {
 		if s.Revision >= t.node.MinRevision {
 			return true
 		}

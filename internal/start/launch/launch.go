@@ -26,7 +26,7 @@ import (
 // an error.
 type Program struct {
 	Path    string
-	Command []string // The command line begins with the program's name.
+	Command []string // the command line, beginning with the program's name
 	Environ []string // etcdinit's environment; etcd gets it without the credentials
 	Log     *zap.Logger
 }

@@ -21,8 +21,8 @@ import (
 type Unchecked struct {
 	Program  Program
 	Etcd     *etcdconf.Config
-	Obstacle string   // This names what the agent cannot manage.
-	Ignored  []string // These flags of etcdinit are set, but have no effect.
+	Obstacle string   // the setting that the agent cannot manage
+	Ignored  []string // etcdinit's flags that are set, but have no effect
 
 	// EmptyDiskSetting names a setting that an empty disk would have to obey, or is "".
 	EmptyDiskSetting string
@@ -31,7 +31,7 @@ type Unchecked struct {
 	// WrongValue is the error of the flags whose values only an empty disk needs.
 	WrongValue error
 	Marker     string        // the file of --require-mark
-	Timeout    time.Duration // This limits the wait for that file.
+	Timeout    time.Duration // the limit of the wait for that file
 	OnWait     func(progress.Wait)
 }
 

@@ -28,7 +28,7 @@ type Origin int
 // The origins of the members.
 const (
 	Nobody          Origin = iota // the members are unknown, so no cluster may start
-	ListMembers                   // the members are those of etcd's list
+	ListMembers                   // the members are those of initial-cluster
 	SnapshotMembers               // the members are those that the snapshot records
 	OnlyThisNode                  // the list has only this node, and the snapshot gives it no peers
 )
@@ -40,7 +40,7 @@ type Members struct {
 	Self   string // the name of this node's entry
 }
 
-// DescribesNewCluster reports whether etcd's list has several members and the state "new".
+// DescribesNewCluster reports whether initial-cluster has several members and the state "new".
 func (s Settings) DescribesNewCluster() bool { return len(s.List) > 1 && !s.Existing }
 
 // ReadsFirst reports whether the snapshot must be read before the node may propose a cluster. The list
@@ -49,7 +49,7 @@ func (s Settings) ReadsFirst() bool {
 	return !s.DescribesNewCluster() || (s.Size != len(s.List) && !s.NamedFile)
 }
 
-// Members returns the members of a cluster that is restored from a snapshot. etcd's list may be years
+// Members returns the members of a cluster that is restored from a snapshot. initial-cluster may be years
 // old, and a snapshot is usually an hour old, so the snapshot wins unless a case gives a reason against
 // it. "Who the members are" in docs/design/restore.md has the gaps that remain.
 func (s Settings) Members(snapshot Recorded) Members {

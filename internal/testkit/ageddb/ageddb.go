@@ -45,7 +45,7 @@ func Fill(path string, size int64) error {
 type store struct {
 	db       *bolt.DB
 	random   *rand.Rand
-	noise    []byte  // Values are random parts of noise, so they hardly compress.
+	noise    []byte  // random bytes from which the values are cut, so that they hardly compress
 	revision int64   // the latest
 	newest   []int64 // the revision of each key
 }
