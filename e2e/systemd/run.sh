@@ -10,7 +10,7 @@
 #   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted provisioning forms production drill addresses retries packages
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar), and that of provisioning.sh beside it
 #
-# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, and
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, tmux, and
 # apt-get for Debian's etcd and node_exporter.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -188,6 +188,32 @@ lose_disk() {
 	[ -z "$(on "$n" sh -c 'ls -A /var/lib/etcd/default 2>/dev/null')" ] || fail "something was written to the empty disk"
 	on "$n" journalctl -u etcd -u etcdinit >"$dir/lines"
 	grep -q 'has an empty data directory' "$dir/lines" || { tail "$dir/lines" >&2; fail "the journal does not show the refusal"; }
+}
+
+# on_terminal N COMMAND: what a terminal of 80 columns shows of a command, with wrapped lines joined. The machine has
+# the pager less, as most have. The window stays open until its text is read.
+on_terminal() {
+	local init window=(tmux -f /dev/null -S "$dir/tmux-$RANDOM")
+	dpkg-deb --fsys-tarfile "$dir"/less_*.deb | tar -xO ./usr/bin/less | install -m 0755 /dev/stdin "$dir/$1/tree/usr/bin/less"
+	init=$(pgrep -x -P "${booted[$1]}" systemd)
+	"${window[@]}" new-session -d -x 80 -y 24 nsenter -t "$init" -m -u -i -n -p -C -r -w \
+		env -i PATH=/usr/bin LC_ALL=C.UTF-8 TERM=screen sh -c "$2; echo finished; sleep 60"
+	until_ok 30 "the end of the output, or a pager's prompt" sh -c '"$@" capture-pane -p | grep -E "^finished|^lines [0-9]"' sh "${window[@]}"
+	"${window[@]}" capture-pane -p -J -S -
+	"${window[@]}" kill-server
+}
+
+# repair_is_readable UNIT: after lose_disk, the recovery page's command shows the cause and each command whole.
+repair_is_readable() {
+	local n=${machines[1]} status command
+	status=$(sed -n 's/^`\(systemctl status etcd .*\)` shows them.*/\1/p' $recovery | grep .) || fail "$recovery names no command that shows the repair"
+	status=${status/etcd/$1}
+	on_terminal "$n" "$status" >"$dir/screen"
+	while read -r command; do
+		grep -qF -- "$command" "$dir/screen" || { cat "$dir/screen" >&2; fail "$status does not show: $command"; }
+	done < <(echo 'has an empty data directory'; printed)
+	on_terminal "$n" "${status/--no-pager/}" >"$dir/screen"
+	! grep -qF -- "$(printed | head -n 1)" "$dir/screen" || fail "the pager cuts nothing, so this terminal proves nothing"
 }
 
 # heal KEY: run the commands that the refusal of lose_disk prints.
@@ -459,6 +485,7 @@ forms() {
 		[ $form != exec ] || automatic_restore $form
 		[ $form = config-file ] || heal_alone $form
 		lose_disk $unit
+		repair_is_readable $unit
 		if [ $form = config-file ]; then
 			heal $form
 			step "the lost member is back, by the refusal's own commands"
@@ -560,7 +587,7 @@ wanted() {
 }
 build $packages older
 ! wanted forms packages || build $manual release
-(cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter >apt.log 2>&1) ||
+(cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter less >apt.log 2>&1) ||
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
 lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..75} {80..86}
 
