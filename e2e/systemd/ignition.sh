@@ -1,19 +1,115 @@
 #!/usr/bin/env bash
-# ignition.sh: butane translates the example for Ignition, and its result must hold the files that the example names.
+# ignition.sh: Butane translates the Ignition example, Ignition applies it to three roots, and they boot as one cluster.
 #
-# Needs jq, gunzip and butane (tools/build butane).
+# The roots are Debian's. Two have a user etcd outside /etc/passwd, as Fedora CoreOS and Flatcar do.
+# Ignition reads its configuration from a file, and runs in the lab's network.
+#
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, jq, python3, curl, apt-get for Debian's Ignition,
+# and the tools butane and etcd-3.7.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-folder=deploy/systemd/provisioning
+[ "$(id -u)" = 0 ] || { echo "e2e/systemd: needs root" >&2; exit 20; }
 tools=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-fail() { echo "e2e/systemd: $*" >&2; exit 1; }
+# shellcheck source=e2e/systemd/lab.sh
+. e2e/systemd/lab.sh
+trap 'lab_down && rm -rf "$dir"' EXIT
+ran() { :; } # This stage runs no page's blocks.
 
-# The places of the checksums stand for those of the reader's own downloads.
-sed "s/sha256-…/sha256-$(printf '%064d' 0)/" $folder/butane.yaml >"$work/etcd.bu"
-"$tools/butane/butane" --strict --files-dir deploy/systemd "$work/etcd.bu" >"$work/etcd.ign" 2>"$work/log" || { cat "$work/log" >&2; fail "butane does not take the snippet"; }
-jq -r '.storage.files[] | select(.path == "/etc/etcd/etcd.yaml").contents | select(.compression == "gzip").source | sub("^data:;base64,"; "")' "$work/etcd.ign" |
-	base64 -d | gunzip | cmp - deploy/systemd/config-file/etcd.yaml || fail "the Ignition file does not hold etcd.yaml"
-jq -j '.systemd.units[] | select(.name == "etcd.service" and .enabled).contents' "$work/etcd.ign" | cmp - deploy/systemd/exec/etcd.service || fail "the Ignition file does not hold etcd.service"
-echo "ci: butane --strict translates the Ignition snippet"
+coreos=11 flatcar=12 without_user=13
+machines=("$coreos" "$flatcar" "$without_user")
+downloads=http://192.0.2.53:8000
+vendor_uid=232
+
+# serve_downloads: the reader's web server with the two programs.
+serve_downloads() {
+	mkdir "$dir/www"
+	tools/compile -o "$dir/www/etcdinit" ./cmd/etcdinit
+	cp "$tools/etcd-3.7/etcd" "$dir/www/"
+	ip netns exec "$lab-53" python3 -m http.server --bind 192.0.2.53 --directory "$dir/www" 8000 >"$dir/www.log" 2>&1 &
+	servers+=($!)
+	until_ok 60 "the web server" ip netns exec "$lab-$coreos" curl --noproxy '*' -fsSI $downloads/etcd
+}
+
+# example: the example, with that server and its checksums.
+example() {
+	local name sum edits=()
+	for name in etcdinit etcd; do
+		sum=$(sha256sum <"$dir/www/$name" | cut -d ' ' -f 1)
+		edits+=(-e "\|/$name\"|s/…/$sum/")
+	done
+	sed "${edits[@]}" -e "s|https://downloads.example.org|$downloads|" deploy/systemd/provisioning/butane.yaml
+}
+
+# for_flatcar: make the changes that the example's comment asks for.
+for_flatcar() { sed 's|/usr/local/bin|/opt/bin|g; s/^variant: .*/variant: flatcar/; s/^version: .*/version: 1.1.0/'; }
+
+# add_vendor_user N: a user etcd that only NSS knows.
+add_vendor_user() {
+	local root=$dir/$1/tree
+	dpkg-deb --fsys-tarfile "$dir"/libnss-extrausers_*.deb | tar -C "$root" -x --keep-directory-symlink
+	echo "etcd:x:$vendor_uid:$vendor_uid::/var/lib/etcd:/usr/sbin/nologin" >"$root/var/lib/extrausers/passwd"
+	echo "etcd:x:$vendor_uid:" >"$root/var/lib/extrausers/group"
+	sed -i -E 's/^(passwd|group):.*/& extrausers/' "$root/etc/nsswitch.conf"
+}
+
+# ignite N: translate standard input, and apply it to a machine's root. The output is in $dir/ignition.log.
+ignite() {
+	local work
+	work=$(mktemp -d "$dir/ignite-XXXXXX")
+	# Debian's Ignition knows no later specification than 3.3, which has all fields of the example.
+	"$tools/butane/butane" --strict --files-dir deploy/systemd | jq '.ignition.version = "3.3.0"' >"$work/etcd.ign" ||
+		fail "Butane refuses the example"
+	ip netns exec "$lab-$1" env -i PATH="$PATH" IGNITION_CONFIG_FILE="$work/etcd.ign" IGNITION_SYSTEM_CONFIG_DIR="$work" \
+		sh -ec 'for stage in fetch files; do "$@" -stage $stage; done' sh "$ignition" -platform file -root "$dir/$1/tree" \
+		-log-to-stdout -config-cache "$work/cache" -state-file "$work/state" -neednet "$work/neednet" >"$dir/ignition.log" 2>&1
+}
+ignition_fail() { tail -n 20 "$dir/ignition.log" >&2; fail "Ignition $*"; }
+
+# refused N CAUSE: Ignition fails on standard input, which shows that the root is as strict as the real system.
+refused() {
+	! ignite "$1" || ignition_fail "succeeds despite: $2"
+	grep -q "$2" "$dir/ignition.log" || ignition_fail "does not report: $2"
+}
+
+root_archive=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
+lab_root "$root_archive"
+mkdir "$base_root"
+tar -C "$base_root" -xpf "$root_archive"
+# Ignition enables units by a preset, which systemd applies only at a first boot.
+echo uninitialized >"$base_root/etc/machine-id"
+systemctl --quiet --root "$base_root" mask systemd-firstboot systemd-networkd systemd-networkd-wait-online
+
+(cd "$dir" && apt-get -qq download ignition libnss-extrausers >apt.log 2>&1) ||
+	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
+dpkg-deb -x "$dir"/ignition_*.deb "$dir/ignition"
+ignition=$(find "$dir/ignition" -type f -name ignition -perm -u+x)
+
+lab_net "${machines[@]}"
+grep -E '^(local=|host-record=|srv-host=_etcd-(server|client)\._tcp)' docs/install-systemd.md >"$dir/dns.conf"
+dns_up "$dir/dns.conf"
+serve_downloads
+for n in "${machines[@]}"; do machine "$n"; done
+add_vendor_user $coreos
+add_vendor_user $flatcar
+mount --bind -o ro "$dir/$flatcar/tree/usr" "$dir/$flatcar/tree/usr"
+
+refused $coreos usermod < <(example; echo 'passwd: {users: [{name: etcd, shell: /sbin/nologin}]}')
+refused $flatcar 'read-only file system' < <(example)
+rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d} # what that attempt has written
+
+example | ignite $coreos || ignition_fail "fails beside the system's own user etcd"
+example | for_flatcar | ignite $flatcar || ignition_fail "fails with a read-only /usr"
+example | ignite $without_user || ignition_fail "fails without a user etcd"
+cmp "$dir/$coreos/tree/etc/etcd/etcd.yaml" deploy/systemd/config-file/etcd.yaml
+cmp "$dir/$coreos/tree/etc/systemd/system/etcd.service" deploy/systemd/exec/etcd.service
+
+for n in "${machines[@]}"; do boot "$n"; done
+until_ok 120 "etcd on every machine" every systemctl status etcd --full --no-pager
+until_ok 60 "a healthy cluster" on $flatcar /opt/bin/etcdinit members
+grep -q '3 of 3 voters are healthy' "$dir/last" || fail "not one cluster of three: $(cat "$dir/last")"
+for n in $coreos $flatcar; do
+	[ "$(on "$n" stat -c %u /var/lib/etcd/default/member)" = $vendor_uid ] || fail "machine $n does not use its own user etcd"
+done
+[ "$(on $without_user stat -c %U /var/lib/etcd/default/member)" = etcd ] || fail "the new user does not own the data"
+on $without_user getent passwd etcd | grep -q nologin || fail "the new user can log in"
+echo "ci: the Ignition example has booted a cluster, on systems with and without their own user etcd"
