@@ -54,6 +54,7 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 
 // isUnreachable reports whether a discovered member is unreachable at its client and peer URLs. A
 // busy agent counts as an answer, because it may be copying a large database.
+// So does a request that the member has sent to this node (OneWay, Contacted).
 func (t *Tracker) isUnreachable(ctx context.Context, m *etcdclient.Member) bool {
 	for i := range t.node.View.Peers {
 		if p := &t.node.View.Peers[i]; hosturl.Same(p.Member.PeerURLs, m.PeerURLs) {

@@ -11,6 +11,8 @@ func OwnEntry(list etcdclient.List, self seed.Member) (etcdclient.Member, decisi
 	return entryOf(list.Of(self.PeerURLs))
 }
 
+// entryOf classifies a member. An added member counts as started once its etcd has published a name or
+// client URLs. A founding member always does, because it has its name from the bootstrap.
 func entryOf(m etcdclient.Member, listed bool) (etcdclient.Member, decision.Entry) {
 	switch {
 	case !listed:

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
 
-// WillJoin reports whether this node is going to change the member list, now or after a wait. If
-// not, it is refused for a reason that matters more than its credentials or its disk.
+// WillJoin reports whether this node is going to change the member list, now or after a wait. Only then are
+// its credentials and free space checked, so that neither hides a more important reason for a refusal.
 func (t *Tracker) WillJoin() bool {
 	return t.node.Disk != decision.DiskJoining && t.Running.LeadsToChange(t.node.IfRunning)
 }
@@ -56,6 +56,7 @@ func (t *Tracker) checkQuota() {
 // checkVersion compares the version of the etcd that will run here with the cluster's.
 func (t *Tracker) checkVersion(ctx context.Context) {
 	n := &t.node
+	// A learner that was added by hand lets this node join even with --if-running=refuse.
 	joins := n.IfRunning != decision.Refuse || t.Running.OwnEntry == decision.UnstartedLearner
 	var cause Cause
 	t.VersionUnknown = joins && n.EtcdVersion == ""
@@ -72,6 +73,7 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 }
 
 // RequiresVersion reports whether only an etcd of known version may join a member of this version.
+// A joining etcd that is too new would crash such a member.
 func RequiresVersion(member string) bool { return etcdversion.Parse(member).CrashesOnNewerJoiner() }
 
 // checkUnknownVersion looks for a member for which RequiresVersion holds.

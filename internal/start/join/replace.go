@@ -23,7 +23,7 @@ type receipt struct {
 }
 
 // hasEmptyDisk reports whether an agent with this node's plan and an empty disk answers at the
-// peer URLs. An agent that lacks its volume marker does not answer.
+// peer URLs. With --require-mark, an agent whose volume is only unmounted does not answer.
 func (t *Tracker) hasEmptyDisk(peerURLs []string) bool {
 	return slices.ContainsFunc(t.node.View.Peers, func(p barrier.PeerView) bool {
 		return hosturl.Same(p.Member.PeerURLs, peerURLs) && (p.Status == barrier.IsWaiting || p.Status == barrier.IsPrepared)
@@ -58,14 +58,14 @@ func (t *Tracker) remainingVoters() []etcdclient.Member {
 // at every poll during --replace-after. since is when it first held, or 0. A node removes only its
 // own voter.
 //
-//	another member                                   | the time
+//	another member                                   | the grace period
 //	-------------------------------------------------|--------------------------------
 //	is a healthy voter                               | runs
 //	has been lost at every poll, and sends nothing   | runs
 //	was lost, and is now removed or healthy          | runs
 //	is lost, and was not at the last poll            | starts again
-//	is lost at its URL, but sends from another host  | stops
-//	is unhealthy, has an alarm, or is a learner      | stops
+//	is lost at its URL, but sends from another host  | is discarded
+//	is unhealthy, has an alarm, or is a learner      | is discarded
 func (t *Tracker) checkReplacement(ctx context.Context, since time.Duration) {
 	if t.LostVoterID != t.OwnMember.ID {
 		t.LostVoterID = t.OwnMember.ID

@@ -19,7 +19,8 @@ type AddedMember struct {
 	Bootstraps bool
 }
 
-// AddedByHand describes this node after [decision.RuleAddedByHand].
+// AddedByHand returns what etcd needs to start on an empty disk under the ID that its cluster already lists,
+// as after etcdctl member add. [decision.RuleAddedByHand] has confirmed that no etcd has run under that ID.
 func (l List) AddedByHand() AddedMember {
 	answer, _ := decision.NeverStarted(l.View)
 	added := AddedMember{ClusterID: answer.ClusterID, Members: seedMembers(answer.Members)}
@@ -33,6 +34,7 @@ func (l List) AddedByHand() AddedMember {
 		entries = append(entries, seed.Member{Name: name, PeerURLs: m.PeerURLs})
 	}
 	added.InitialCluster = etcdconf.FormatInitialCluster(entries)
+	// A late founding member takes part in the bootstrap, because the first election may need its vote.
 	if l.computesSameIDs(added) && !l.expectsCluster() {
 		added.InitialCluster = l.Etcd.InitialCluster
 		added.Bootstraps = true
@@ -43,6 +45,7 @@ func (l List) AddedByHand() AddedMember {
 // computesSameIDs reports whether etcd would compute this cluster ID and this member ID from its
 // configured list. A member that was removed and added again has another ID.
 func (l List) computesSameIDs(added AddedMember) bool {
+	// The plan's IDs are those of initial-cluster only if this run has not extended the list.
 	configured := len(l.Plan.Members) == len(l.otherEntries())+1
 	return configured && added.ClusterID == l.Plan.ClusterID.String() && added.Self.ID == l.Plan.MemberID
 }
