@@ -52,6 +52,7 @@ type operator struct {
 	statefulSet string
 	container   string // runs etcdinit
 	release     string // is empty without etcdinit's chart
+	parentChart string // the folder of the chart that has etcdinit's as its subchart, or ""
 	hasDefrag   bool   // The release has a second CronJob.
 	// choice is the page's line that sets SNAPSHOT and CLUSTER, once the operator has pasted it.
 	choice string
@@ -66,11 +67,16 @@ func newOperator(t *testing.T, c *client) *operator {
 }
 
 // inShell returns commands for a shell that has the page's function and variables. It edits only the
-// variables, so a block that names the namespace or the StatefulSet anywhere else fails.
+// variables, so a block that names the namespace or the StatefulSet anywhere else fails. For a subchart,
+// it also makes the edits that the page asks for.
 func (o *operator) inShell(t *testing.T, commands string) string {
 	t.Helper()
 	names := strings.NewReplacer("=NAMESPACE", "="+o.ns, "=STATEFULSET", "="+o.statefulSet, "=CRONJOB", "="+o.statefulSet+"-backup",
 		"=HELM-RELEASE", "="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
+	if o.parentChart != "" {
+		commands = strings.ReplaceAll(commands, "deploy/helm", o.parentChart)
+		commands = regexp.MustCompile(`\b(etcdinit\.restore|backup\.|restoreInPlace\.)`).ReplaceAllString(commands, "etcd.$1")
+	}
 	lines := []string{o.manual.block(t, "back-names"), o.manual.block(t, "run-job"), o.choice, commands}
 	return names.Replace(strings.Join(lines, "\n"))
 }

@@ -1,0 +1,5 @@
+apiVersion: v2
+name: app
+version: 1.0.0
+dependencies:
+- {name: etcd, version: "*"}

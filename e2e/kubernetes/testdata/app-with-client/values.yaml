@@ -1,0 +1,11 @@
+clientReplicas: 1
+etcd:
+  minReadySeconds: 0
+  backup:
+    enabled: true
+    existingClaim: backups
+    restore: false
+  etcdinit:
+    ifRunning: replace
+    replaceAfter: 5s
+    restoreSnapshot: ""
