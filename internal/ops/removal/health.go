@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
-	"github.com/etcdinit/etcdinit/internal/etcd/fixcmd"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
@@ -124,8 +123,8 @@ func (h health) keepsCorrupt(leaving, staying []etcdclient.Member, downTo bool) 
 	}
 	return &exit.Error{
 		Status: exit.Disagree, Reason: exit.ReasonAlarm,
-		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a healthy member",
-		Hints: []string{fixcmd.IfOneHashDiffers + ", replace that member first; etcdinit members prints how"},
+		Msg:   "the removal would keep " + whose + ", which has a CORRUPT alarm, in place of a member without one",
+		Hints: []string{"the alarm can name a good member, so first run etcdinit members, which prints how to find and replace the corrupt one"},
 	}
 }
 

@@ -162,7 +162,10 @@ func (f *Facts) voterAlarm() exit.Message {
 		m.Commands = []string{f.Commands.FreeQuota(f.Join.Endpoints)}
 		return m
 	}
-	m.Hints = []string{fixcmd.IfOneHashDiffers + ", replace that member, then run:"}
+	m.Hints = []string{
+		fixcmd.IfOneHashDiffers + ", stop that member, and replace it once the alarm is cleared",
+		"if the hashes of all running members agree, clear the alarm:",
+	}
 	m.Commands = []string{f.Commands.Etcdctl(f.Join.Endpoints) + " alarm disarm"}
 	return m
 }

@@ -272,7 +272,7 @@ func (a *attempt) startEmpty() error {
 	l := a.config.Location
 	if a.NeverEmpty {
 		e := l.Source.EmptyError()
-		e.Hints = append(e.Hints, "if this cluster has never run, set initial-cluster-state to new, and --restore-allow-empty")
+		e.Hints = append(e.Hints, "if this cluster has never run, set initial-cluster-state to new, and set --restore-allow-empty")
 		return withNote(e)
 	}
 	if !l.AllowEmpty {
