@@ -53,7 +53,9 @@ cover: ## coverage of the unit tests (COVER_UNIT) and of e2e (COVER_E2E) in bin/
 GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
 GENERATORS := $(GENERATORS)|ReleasedChartValues|ReleasedCommandLine|ReleasedMetrics|ReleasedSourceNames
 GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/app/outputs ./internal/etcd/etcdconf \
-	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed
+	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed \
+	./internal/ops/health ./internal/ops/promotion ./internal/ops/recovery ./internal/ops/removal \
+	./internal/start/agent ./internal/start/forecast ./internal/start/launch
 
 .PHONY: generate
 generate: ## rewrite the generated files: golden files, tables in the docs, the lists in api/ and the chart's copies

@@ -17,19 +17,33 @@ import (
 // connections, that also delays the handshake of TCP.
 func (l *Lab) Spread(hosts []*Host, roundTrip time.Duration) {
 	l.t.Helper()
+	for _, h := range hosts {
+		l.delay(h, hosts, roundTrip/2)
+	}
+}
+
+// DelayTowards delays what the senders send to one host. All other traffic stays fast. The limits of Spread apply.
+func (l *Lab) DelayTowards(receiver *Host, senders []*Host, delay time.Duration) {
+	l.t.Helper()
+	for _, h := range senders {
+		l.delay(h, []*Host{receiver}, delay)
+	}
+}
+
+// delay relays a host's link, and delays its frames to the receivers.
+func (l *Lab) delay(h *Host, receivers []*Host, delay time.Duration) {
+	l.t.Helper()
 	var distant []netip.Addr
-	for _, h := range hosts {
-		distant = append(distant, h.Addrs()...)
+	for _, receiver := range receivers {
+		distant = append(distant, receiver.Addrs()...)
 	}
-	for _, h := range hosts {
-		near := l.tap(h.port + "near")
-		far := l.tap(h.port + "far")
-		bridge := h.port + "br"
-		l.ip(l.hub, "link add "+bridge+" type bridge", "link set "+bridge+" up", "link set "+h.port+" master "+bridge,
-			"link set "+near.Name()+" master "+bridge+" up", "link set "+far.Name()+" master br0 up")
-		go relay(far, near, nil, 0)
-		go relay(near, far, distant, roundTrip/2)
-	}
+	near := l.tap(h.port + "near")
+	far := l.tap(h.port + "far")
+	bridge := h.port + "br"
+	l.ip(l.hub, "link add "+bridge+" type bridge", "link set "+bridge+" up", "link set "+h.port+" master "+bridge,
+		"link set "+near.Name()+" master "+bridge+" up", "link set "+far.Name()+" master br0 up")
+	go relay(far, near, nil, 0)
+	go relay(near, far, distant, delay)
 }
 
 // tap adds a device to the hub whose frames the test reads and writes.

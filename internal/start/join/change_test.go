@@ -30,7 +30,7 @@ func TestAddLearnerOnSlowDisks(t *testing.T) {
 		a.in.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return slowDisks{f}, nil }
 		a.poll(t)
 		if joined, err := a.AddLearner(t.Context(), a.in, a.in.Plan.Self.PeerURLs); joined == nil {
-			t.Errorf("the first attempt gave no seed: %v, %v", err, a.Refused)
+			t.Errorf("the first attempt gave no seed: %v, %v", err, a.ChangeErr)
 		}
 	})
 }
@@ -78,8 +78,8 @@ func TestFailedChange(t *testing.T) {
 					a.in.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return nil, failure }
 				}
 				done, err := tt.change(a)
-				if done || (err != nil) != final || !errors.Is(a.Refused, failure) {
-					t.Errorf("done: %t, error: %v, kept for the next poll: %v", done, err, a.Refused)
+				if done || (err != nil) != final || !errors.Is(a.ChangeErr, failure) {
+					t.Errorf("done: %t, error: %v, kept for the next poll: %v", done, err, a.ChangeErr)
 				}
 			})
 		}

@@ -102,7 +102,7 @@ func TestOtherLostVoter(t *testing.T) {
 func TestRemovalBesideLostVoter(t *testing.T) {
 	c := newTwoOfFive(t)
 	for agreeing, want := range []bool{false, false, false, true} {
-		c.Refused, c.fake.Agreeing = nil, agreeing
+		c.ChangeErr, c.fake.Agreeing = nil, agreeing
 		c.pollAfter(t, 0)
 		if got, err := c.ConfirmOwn(t.Context(), c.in); got != want || err != nil {
 			t.Fatalf("%d voters agree: confirmed %t, %v", agreeing, got, err)

@@ -1,8 +1,30 @@
-// Package golden has the switch with which tests rewrite the generated files that they compare with.
+// Package golden compares texts with generated files, and has the switch with which tests rewrite those.
 // A test that uses it must be listed in the Makefile's target generate.
 package golden
 
-import "os"
+import (
+	"os"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/diff"
+)
 
 // Update reports whether tests rewrite their generated files. "make generate" sets the variable.
 func Update() bool { return os.Getenv("UPDATE_GENERATED") == "1" }
+
+// Compare fails the test unless the file contains this text.
+func Compare(tb testing.TB, path, got string) {
+	tb.Helper()
+	if Update() {
+		if err := os.WriteFile(path, []byte(got), 0o600); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(path)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	if string(want) != got {
+		tb.Errorf("run make generate, and review the difference:\n%s", diff.Diff(path, want, "now", []byte(got)))
+	}
+}

@@ -1,0 +1,33 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+)
+
+// TestGolden shows the hints that can cost data if their condition is wrong.
+func TestGolden(t *testing.T) {
+	unstarted := func(s *survey) { s.list.Members[2].ClientURLs = nil }
+	var text strings.Builder
+	for _, changes := range [][]change{
+		{alarm(etcdclient.Corrupt)},
+		{unstarted, failing("c", refused())},
+		{unstarted, failing("bc", refused()), leaderless("a")},
+		{func(s *survey) { s.list.Members = s.list.Members[:2] }},
+	} {
+		s := healthySurvey()
+		for _, apply := range changes {
+			apply(s)
+		}
+		report := s.report()
+		for _, f := range report.Findings() {
+			text.WriteString(f.Text() + "\n")
+		}
+		text.WriteString(exit.Describe(report.Err()).Text() + "\n===\n")
+	}
+	golden.Compare(t, "testdata/hints.golden", text.String())
+}
