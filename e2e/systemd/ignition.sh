@@ -18,7 +18,7 @@ ran() { :; } # This stage runs no page's blocks.
 coreos=11 flatcar=12 without_user=13
 machines=("$coreos" "$flatcar" "$without_user")
 downloads=http://192.0.2.53:8000
-vendor_uid=232
+vendor_uid=732 # libnss-extrausers ignores IDs below 500.
 
 # serve_downloads: the reader's web server with the two programs.
 serve_downloads() {
@@ -59,11 +59,11 @@ ignite() {
 	# Debian's Ignition knows no later specification than 3.3, which has all fields of the example.
 	"$tools/butane/butane" --strict --files-dir deploy/systemd | jq '.ignition.version = "3.3.0"' >"$work/etcd.ign" ||
 		fail "Butane refuses the example"
-	ip netns exec "$lab-$1" env -i PATH="$PATH" IGNITION_CONFIG_FILE="$work/etcd.ign" IGNITION_SYSTEM_CONFIG_DIR="$work" \
+	ip netns exec "$lab-$1" env -i PATH="$dir/bin:$PATH" IGNITION_CONFIG_FILE="$work/etcd.ign" IGNITION_SYSTEM_CONFIG_DIR="$work" \
 		sh -ec 'for stage in fetch files; do "$@" -stage $stage; done' sh "$ignition" -platform file -root "$dir/$1/tree" \
 		-log-to-stdout -config-cache "$work/cache" -state-file "$work/state" -neednet "$work/neednet" >"$dir/ignition.log" 2>&1
 }
-ignition_fail() { tail -n 20 "$dir/ignition.log" >&2; fail "Ignition $*"; }
+ignition_fail() { grep -E '^(INFO|CRITICAL)' "$dir/ignition.log" >&2 || true; fail "Ignition $*"; }
 
 # refused N CAUSE: Ignition fails on standard input, which shows that the root is as strict as the real system.
 refused() {
@@ -83,6 +83,9 @@ systemctl --quiet --root "$base_root" mask systemd-firstboot systemd-networkd sy
 	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
 dpkg-deb -x "$dir"/ignition_*.deb "$dir/ignition"
 ignition=$(find "$dir/ignition" -type f -name ignition -perm -u+x)
+# That build always relabels its files for SELinux, which these roots lack.
+install -D /bin/true "$dir/bin/setfiles"
+echo SELINUXTYPE=targeted | install -D -m 0644 /dev/stdin "$base_root/etc/selinux/config"
 
 lab_net "${machines[@]}"
 grep -E '^(local=|host-record=|srv-host=_etcd-(server|client)\._tcp)' docs/install-systemd.md >"$dir/dns.conf"
