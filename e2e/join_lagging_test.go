@@ -3,10 +3,13 @@
 package e2e
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
 // TestLaggingLearnerIsPromoted delays the leader's entries by 200 ms while clients write. The followers answer
@@ -15,12 +18,16 @@ func TestLaggingLearnerIsPromoted(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, shape{size: 4, family: "4"})
 	all := c.hosts
-	leader, learner := all[0], all[3]
-	c.DelayTowards(learner, all[:1], 200*time.Millisecond)
+	learner := all[3]
 	c.resize(all[:3])
 	c.CoreDNS(c.dns, c.zone)
 	c.init()
 	c.start("3.6")
+	// The promotion asks the voters in the order of the list. A delayed answer after a follower's would let the learner catch up.
+	first := list(t, all[0])[0].Name
+	leader := all[slices.IndexFunc(all, func(h *lab.Host) bool { return h.Name == first })]
+	c.DelayTowards(learner, []*lab.Host{leader}, 200*time.Millisecond)
+	c.Healthy(c.hosts...)
 	c.moveLeader(leader)
 	c.putKeys(leader, 1000) // etcd itself promotes only a learner that has nine tenths of the log.
 	c.resize(all)

@@ -64,8 +64,8 @@ func (n *supervisedNode) restart() {
 	if n.proc != nil && n.proc.Running() {
 		n.proc.Stop()
 	}
-	own := fmt.Sprintf("name: %s\ninitial-advertise-peer-urls: %s\nadvertise-client-urls: %s\ninitial-cluster: %s\ninitial-cluster-state: %s\n",
-		h.Name, c.URL(h, 2380), c.URL(h, 2379), n.etcd["initial-cluster"], n.etcd["initial-cluster-state"])
+	own := fmt.Sprintf("name: %s\ninitial-advertise-peer-urls: %s\nadvertise-client-urls: %s\n", h.Name, c.URL(h, 2380), c.URL(h, 2379))
+	own += fmt.Sprintf("initial-cluster: %s\ninitial-cluster-state: %s\n", n.etcd["initial-cluster"], n.etcd["initial-cluster-state"])
 	h.Write("etcd.yaml", strings.Replace(c.Config(), "discovery-srv: example.org\n", own, 1))
 	args := append([]string{"exec", "--report=report.json"}, n.flags...)
 	n.proc = h.Start(etcdinit, append(args, "--", c.Tool("etcd-3.6"), "--config-file", "etcd.yaml")...)

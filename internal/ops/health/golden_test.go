@@ -11,7 +11,10 @@ import (
 
 // TestGolden shows the hints that can cost data if their condition is wrong.
 func TestGolden(t *testing.T) {
-	unstarted := func(s *survey) { s.list.Members[2].ClientURLs = nil }
+	unstarted := func(s *survey) {
+		s.list.Members[2].Name = ""
+		s.list.Members[2].ClientURLs = nil
+	}
 	var text strings.Builder
 	for _, changes := range [][]change{
 		{alarm(etcdclient.Corrupt)},

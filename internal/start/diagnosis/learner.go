@@ -29,7 +29,8 @@ func connectedSoFar(f *Facts, _ decision.Outcome) exit.Message {
 func tooFewConnected(f *Facts, _ decision.Outcome) exit.Message {
 	c := &f.Join
 	return exit.Message{
-		Msg:     fmt.Sprintf("only %d of %d voters connected to this node within %s", c.ConnectedVoters, len(c.List.Voters()), join.ConnectTimeout),
+		Msg: fmt.Sprintf("only %d of %d voters connected to this node within %s",
+			c.ConnectedVoters, len(c.List.Voters()), join.ConnectTimeout),
 		Details: f.connections(),
 		Hints: []string{
 			"check that the members resolve this peer URL to this host, and start this node again once they do",
