@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,12 +16,15 @@ func TestGolden(t *testing.T) {
 		s.list.Members[2].Name = ""
 		s.list.Members[2].ClientURLs = nil
 	}
+	withoutB := func(s *survey) { s.list.Members = slices.Delete(s.list.Members, 1, 2) }
+	allowsTakeover := observe("a", func(o *observation) { o.Status.Version = "3.6.0" })
 	var text strings.Builder
 	for _, changes := range [][]change{
 		{alarm(etcdclient.Corrupt)},
 		{unstarted, failing("c", refused())},
 		{unstarted, failing("bc", refused()), leaderless("a")},
 		{func(s *survey) { s.list.Members = s.list.Members[:2] }},
+		{unstarted, failing("c", refused()), leaderless("a"), allowsTakeover, withoutB},
 	} {
 		s := healthySurvey()
 		for _, apply := range changes {
