@@ -116,13 +116,19 @@ ctl() {
 cluster_id() { ctl "$1" endpoint status -w fields | awk '/"ClusterID"/ { print $3 }'; }
 member_id() { ctl "$1" endpoint status -w fields | awk '/"MemberID"/ { print $3 }'; }
 
-# healthy: the page's check passes on every machine, and reports three voters.
+# three_voters N: the page's check passes on a machine, and reports three voters. It also passes with two,
+# between the removal and the addition of a replacement.
+three_voters() {
+	local report status=0
+	report=$(on "$1" sh -ec "$(commands check)" 2>&1) || status=$?
+	echo "$report"
+	[ $status = 0 ] && [[ $report == *'3 of 3 voters'* ]]
+}
+
+# healthy: wait until every machine reports three healthy voters.
 healthy() {
 	local n
-	for n in "${machines[@]}"; do
-		until_ok 180 "a healthy cluster" on "$n" sh -ec "$(commands check)"
-		saw '3 of 3 voters'
-	done
+	for n in "${machines[@]}"; do until_ok 180 "a healthy cluster of three" three_voters "$n"; done
 }
 
 # has KEY: all machines are in one cluster, and serve the key.
