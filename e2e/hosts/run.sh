@@ -116,8 +116,8 @@ ctl() {
 cluster_id() { ctl "$1" endpoint status -w fields | awk '/"ClusterID"/ { print $3 }'; }
 member_id() { ctl "$1" endpoint status -w fields | awk '/"MemberID"/ { print $3 }'; }
 
-# three_voters N: the page's check passes on a machine, and reports three voters. It also passes with two,
-# between the removal and the addition of a replacement.
+# three_voters N: the page's check passes on a machine, and reports three voters. The status is not enough,
+# because it is also 0 between the removal and the addition of a replacement.
 three_voters() {
 	local report status=0
 	report=$(on "$1" sh -ec "$(commands check)" 2>&1) || status=$?
