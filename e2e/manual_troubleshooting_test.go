@@ -4,11 +4,13 @@ package e2e
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
@@ -26,10 +28,14 @@ func TestTroubleshootingPage(t *testing.T) {
 	c.hosts[0].Put("key", "value")
 	revision := strconv.FormatInt(c.SameHash(c.hosts...), 10)
 	compare := strings.ReplaceAll(page.Block("compare"), "REVISION", revision)
-	hashes := c.hosts[0].Etcdctl(strings.Fields(compare)[1:]...)
+	var hashes []string
 	for _, h := range c.hosts {
-		assert.Contains(t, hashes, c.URL(h, 2379))
+		columns := strings.Split(h.Etcdctl(strings.Fields(compare)[1:]...), ", ")
+		require.Greater(t, len(columns), 1)
+		assert.Regexp(t, `^\d+$`, columns[1])
+		hashes = append(hashes, columns[1])
 	}
+	assert.Len(t, slices.Compact(hashes), 1)
 
 	procs[2].Kill()
 	c.hosts[2].Wipe("data")
