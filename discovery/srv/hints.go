@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/discovery/internal/resolve"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
 )
 
 const publishHint = "set publishNotReadyAddresses: true in the headless Service, because a pod that is not ready has no records without it"
@@ -57,7 +58,8 @@ func (p *provider) domainHint() string {
 }
 
 func (p *provider) portHint() string {
-	return fmt.Sprintf("name the Service's peer port %s, or give the port's name with --discovery=srv://%s?service=NAME", p.service, p.domain)
+	source := shell.Word("srv://" + p.domain + "?service=NAME")
+	return fmt.Sprintf("name the Service's peer port %s, or give the port's name with --discovery=%s", p.service, source)
 }
 
 // serviceOutcome asks for the addresses of each domain that may be a Service's full name, until one exists.

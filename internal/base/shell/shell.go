@@ -11,7 +11,8 @@ func Word(text string) string {
 	isPlain := func(r rune) bool {
 		return ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || strings.ContainsRune("_./:=,@%+-", r)
 	}
-	if text != "" && strings.TrimFunc(text, isPlain) == "" {
+	// zsh replaces the word =NAME with the path of that program.
+	if text != "" && text[0] != '=' && strings.TrimFunc(text, isPlain) == "" {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

@@ -10,6 +10,7 @@ func TestWord(t *testing.T) {
 	for text, want := range map[string]string{
 		"--config-file": "--config-file", "a b": "'a b'", "it's": `'it'\''s'`, "": "''", "$HOME": "'$HOME'", "é": "'é'",
 		"static:?peer=a=http://a:1&peer=b": "'static:?peer=a=http://a:1&peer=b'",
+		"http://[2001:db8::1]:2380":        "'http://[2001:db8::1]:2380'", "=data": "'=data'", "a=b": "a=b",
 	} {
 		if got := Word(text); got != want {
 			t.Errorf("%q: %s, want %s", text, got, want)

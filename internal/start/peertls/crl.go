@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
+	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
@@ -33,7 +34,7 @@ func revoked(path string, chain []*x509.Certificate, etcdMinor int) string {
 		if etcdversion.OfMinor(etcdMinor).RefusesPEMCRL() {
 			return fmt.Sprintf("peer-crl-file %s is in PEM, and etcd 3.%d reads DER only, so it refuses every certificate "+
 				"(openssl crl -in %s -outform DER -out …)",
-				path, etcdMinor, path)
+				path, etcdMinor, shell.Word(path))
 		}
 		data = block.Bytes
 	}
