@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
@@ -87,13 +88,14 @@ func realPath(path string) string {
 }
 
 // podPermissionHints names the settings of a pod that give this process the access that err lacks.
-func podPermissionHints(err error, dataDir string, restores bool) []string {
+// uid is the user of the process.
+func podPermissionHints(err error, uid int, dataDir, walDir string, restores bool) []string {
 	path := deniedPath(err, dataDir)
 	if path == "" {
 		return nil
 	}
 	owner, _, known := fsaccess.OwnerOf(path)
-	ofAnotherUser := known && owner != 0 && owner != os.Geteuid()
+	ofAnotherUser := known && owner != 0 && owner != uid
 	reason := exit.ReasonOf(err)
 	if ofAnotherUser && (reason == exit.ReasonBackupDenied || reason == exit.ReasonSnapshotUnreadable) {
 		return snapshotOwnerHints(path, owner, restores)
@@ -101,10 +103,29 @@ func podPermissionHints(err error, dataDir string, restores bool) []string {
 	if ofAnotherUser {
 		return []string{fmt.Sprintf("run this container as the owner of %s: set runAsUser: %d in its securityContext", path, owner)}
 	}
-	return []string{
-		fmt.Sprintf("if %s is in a volume, set fsGroup: %d in the pod's securityContext", path, os.Getegid()),
-		fmt.Sprintf("if the volume ignores fsGroup, as hostPath and NFS do, give it to user %d", os.Geteuid()),
+	var hints []string
+	if known && owner != uid && mayHoldData(path, dataDir, walDir) { // The owner is root.
+		hints = []string{"if etcd runs as root, set runAsUser: 0 in this container's securityContext, and remove runAsNonRoot"}
 	}
+	return append(hints,
+		fmt.Sprintf("if %s is in a volume, set fsGroup: %d in the pod's securityContext", path, os.Getegid()),
+		fmt.Sprintf("if the volume ignores fsGroup, as hostPath and NFS do, give it to user %d", uid),
+	)
+}
+
+// mayHoldData reports whether a denied path is in or above the directories of a member with data.
+// A data directory that cannot be entered may have data. A new volume also belongs to root, so its
+// owner does not show which user etcd has.
+func mayHoldData(denied, dataDir, walDir string) bool {
+	if _, err := os.Lstat(filepath.Join(dataDir, "member")); errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	asPrefix := func(path string) string { return strings.TrimSuffix(realPath(path), "/") + "/" }
+	denied = asPrefix(denied)
+	return slices.ContainsFunc([]string{dataDir, walDir}, func(dir string) bool {
+		resolved := asPrefix(dir)
+		return dir != "" && (strings.HasPrefix(denied, resolved) || strings.HasPrefix(resolved, denied))
+	})
 }
 
 // snapshotOwnerHints are for snapshots of another user. They must belong to etcd's user, because with

@@ -2,12 +2,15 @@ package app
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 )
 
 func TestChownTakesOnlyEtcdsFiles(t *testing.T) {
@@ -29,4 +32,38 @@ func TestChownTakesOnlyEtcdsFiles(t *testing.T) {
 		commands := chownCommands(root+tt.denied, root+tt.data, root+tt.wal)
 		assert.Equal(t, tt.want, short.Replace(strings.Join(commands, "; ")), name)
 	}
+}
+
+func TestMayHoldData(t *testing.T) {
+	root := realPath(t.TempDir())
+	for _, dir := range []string{"/volume/data/member/snap", "/empty", "/wal", "/tls"} {
+		require.NoError(t, os.MkdirAll(root+dir, 0o700))
+	}
+	for name, tt := range map[string]struct {
+		denied, data string
+		want         bool
+	}{
+		"a member's files":   {denied: "/volume/data/member/snap", data: "/volume/data", want: true},
+		"the data directory": {denied: "/volume/data", data: "/volume/data", want: true},
+		"its parent":         {denied: "/volume", data: "/volume/data", want: true},
+		"wal-dir":            {denied: "/wal", data: "/volume/data", want: true},
+		"another directory":  {denied: "/tls", data: "/volume/data"},
+		"an empty volume":    {denied: "/empty", data: "/empty"},
+	} {
+		assert.Equal(t, tt.want, mayHoldData(root+tt.denied, root+tt.data, root+"/wal"), name)
+	}
+}
+
+func TestPodIsToldToRunAsRootOnlyForRootsData(t *testing.T) {
+	if owner, _, known := fsaccess.OwnerOf("/"); !known || owner != 0 {
+		t.Skip("the test needs a directory of root")
+	}
+	dataDir := t.TempDir()
+	denied := &fs.PathError{Op: "open", Path: "/", Err: fs.ErrPermission}
+	firstHint := func(uid int) string { return podPermissionHints(denied, uid, dataDir, "", false)[0] }
+	assert.Contains(t, firstHint(65532), "set fsGroup", "an empty volume")
+
+	require.NoError(t, os.Mkdir(dataDir+"/member", 0o700))
+	assert.Contains(t, firstHint(65532), "if etcd runs as root, set runAsUser: 0")
+	assert.Contains(t, firstHint(0), "set fsGroup", "a process that is root already")
 }
