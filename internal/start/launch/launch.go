@@ -92,7 +92,11 @@ func replaceBy(ctx context.Context, path string, argv, env []string, last ...fun
 func withoutCredentials(environ []string) []string {
 	credentials := []string{
 		"ETCDINIT_USER", "ETCDINIT_PASSWORD", "ETCDINIT_PASSWORD_FILE", "ETCDCTL_USER", "ETCDCTL_PASSWORD", "ETCDCTL_AUTH_JWT_TOKEN",
-		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "ETCDINIT_AGE_IDENTITY_FILE",
+		"ETCDINIT_AGE_IDENTITY_FILE",
+		// These are the keys and tokens that minio-go's package credentials can read.
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY", "AWS_SECRET_KEY",
+		"AWS_SESSION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+		"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "MINIO_ACCESS_KEY", "MINIO_SECRET_KEY",
 	}
 	return slices.DeleteFunc(slices.Clone(environ), func(kv string) bool {
 		name, value, _ := strings.Cut(kv, "=")
