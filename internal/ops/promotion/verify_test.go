@@ -4,8 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -46,6 +51,72 @@ func TestLearnerFailsDuringComparison(t *testing.T) {
 			if f.Promoted || len(f.Removed) > 0 {
 				t.Errorf("promoted: %t, removed: %v; want no change", f.Promoted, f.Removed)
 			}
+		})
+	}
+}
+
+func TestTimeoutDuringComparison(t *testing.T) {
+	const learner = clustertest.LearnerID
+	stalled := func(f *clustertest.Fake) {
+		f.Set(learner, func(s *etcdclient.Status) { s.Applied, s.Revision = 8995, 4996 })
+	}
+	for name, tt := range map[string]struct {
+		prepare  func(*clustertest.Fake)
+		hashTime time.Duration
+		hashErr  error
+		timeout  time.Duration
+		want     string // the cause; empty if the learner is promoted
+	}{
+		"a stalled learner": {prepare: stalled, timeout: 4 * time.Second, want: "it is at revision 4996 of 5001"},
+		"a stalled learner, at the second check": {
+			prepare: stalled, timeout: 7 * time.Second, want: "it is at revision 4996 of 5001",
+		},
+		"a stalled learner that did not answer at first": {
+			prepare: func(f *clustertest.Fake) {
+				stalled(f)
+				f.Unreachable[learner] = 2
+			},
+			timeout: 4 * time.Second, want: "it is at revision 4996 of 5001",
+		},
+		"a lower revision at the same entry": {
+			prepare: func(f *clustertest.Fake) { f.Set(learner, func(s *etcdclient.Status) { s.Revision = 1 }) },
+			timeout: indexPause / 2, want: "it is at revision 1 of 5001",
+		},
+		"a learner that catches up in the last second": {
+			prepare: func(f *clustertest.Fake) {
+				late := f.Statuses[learner]
+				late.Applied, late.Revision = 8995, 4996
+				f.Early[learner] = slices.Repeat([]etcdclient.Status{late}, int(3500*time.Millisecond/minPause))
+			},
+			timeout: 4 * time.Second,
+		},
+		"slow hashes": {
+			hashTime: 3 * time.Second, timeout: 4 * time.Second, want: "the comparison of the keys has not finished",
+		},
+		"an earlier hash has failed": {
+			hashTime: time.Second / 2, hashErr: errors.New("reset"), timeout: 1900 * time.Millisecond,
+			want: "cannot ask the cluster",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := clustertest.New()
+				if tt.prepare != nil {
+					tt.prepare(f)
+				}
+				_, err := run(t.Context(), t, f, tt.timeout, func(o *Options) {
+					fakeClock()(o)
+					o.Peers = func() (Hasher, error) { return slowHasher{hasher{f}, tt.hashTime, tt.hashErr}, nil }
+				})
+				assert.Empty(t, f.Removed)
+				assert.Equal(t, tt.want == "", f.Promoted)
+				if tt.want == "" {
+					require.NoError(t, err)
+					return
+				}
+				exittest.WantRefusal(t, err, exit.Disagree, string(exit.ReasonNotYet))
+				assert.Equal(t, "this member is not promoted yet: "+tt.want, exit.Describe(err).Msg)
+			})
 		})
 	}
 }
