@@ -1,2 +1,3 @@
 #!/bin/sh
+echo "asking the registry" >&2
 sleep 60

@@ -66,6 +66,7 @@ func onlyPlain(rcode int) func(m *dns.Msg) {
 // TestOneLostPacket: if TCP is closed, a large answer needs EDNS0. One lost packet does not mean
 // that the server lacks it.
 func TestOneLostPacket(t *testing.T) {
+	t.Parallel()
 	var large strings.Builder
 	for i := range 40 {
 		fmt.Fprintf(&large, "many.example.com. A 192.0.2.%d\n", i)
