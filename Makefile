@@ -42,7 +42,7 @@ quick: ## the unit tests that need no etcd, no compiler and no long wait
 cover: ## coverage of the unit tests (COVER_UNIT) and of e2e (COVER_E2E) in bin/cover.out (root, Linux)
 	@set -euo pipefail; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
 	chmod 0711 "$$dir"; mkdir -p bin; mkdir -m 1777 "$$dir/counters"; \
-	$(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
+	ETCDINIT_TEST_ALL=1 $(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
 	ETCDINIT_E2E_COVER=$$dir/counters ETCDINIT_E2E=required $(GO) test -tags e2e -count=1 -timeout 0 -parallel 4 -run '$(value COVER_E2E)' ./e2e; \
 	$(GO) tool covdata textfmt -i "$$dir/counters" -o "$$dir/e2e"; \
 	{ cat "$$dir/unit"; tail -n +2 "$$dir/e2e"; } | grep -vE '/(e2e|tools|testkit|[a-z]*test|etcdinit-demo)/' >bin/cover.out; \
