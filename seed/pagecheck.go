@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/etcdinit/etcdinit/internal/base/checktrace"
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 )
 
@@ -19,6 +20,17 @@ func checkPages(ctx context.Context, db io.ReaderAt, size int64) (*membersdb.Con
 		}
 		return db.ReadAt(p, offset)
 	}), size)
+}
+
+// pageCheckError explains why checkPages has failed for the snapshot with this name.
+func pageCheckError(ctx context.Context, name string, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case fsaccess.CallFailed(err):
+		return &Error{Kind: Write, Msg: "cannot read the database in " + name, Err: err}
+	}
+	return invalid("%s cannot be used: the database in it is damaged: %v", name, err)
 }
 
 type readerAtFunc func([]byte, int64) (int, error)

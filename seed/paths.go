@@ -1,21 +1,12 @@
 package seed
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 )
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
-// present is exists without following a link.
-func present(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
-}
+// exists is for callers to which a failed system call may look like a missing file. Others use lookups.
+func exists(path string) bool { return new(lookups).exists(path) }
 
 // nearest is path or its nearest parent that exists.
 func nearest(path string) string {
@@ -25,17 +16,8 @@ func nearest(path string) string {
 	return path
 }
 
-// resolve follows symbolic links as far as the path exists.
-func resolve(path string) string {
-	if p, err := filepath.EvalSymlinks(path); err == nil {
-		return p
-	}
-	parent := filepath.Dir(path)
-	if parent == path {
-		return path
-	}
-	return filepath.Join(resolve(parent), filepath.Base(path))
-}
+// resolve follows symbolic links as far as the path can be examined.
+func resolve(path string) string { return new(lookups).resolve(path) }
 
 // within reports whether path is dir or is below it.
 func within(dir, path string) bool {

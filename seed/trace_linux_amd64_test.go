@@ -47,6 +47,20 @@ var tracedCalls = map[uint64]string{
 	unix.SYS_STATFS: "statfs",
 }
 
+// readingCalls are those that examine a directory tree.
+var readingCalls = map[uint64]string{
+	unix.SYS_OPENAT: "openat", unix.SYS_READ: "read", unix.SYS_PREAD64: "pread64", unix.SYS_GETDENTS64: "getdents64",
+	unix.SYS_NEWFSTATAT: "newfstatat", unix.SYS_FSTAT: "fstat", unix.SYS_READLINKAT: "readlinkat", unix.SYS_FLOCK: "flock",
+	unix.SYS_CLOSE: "close",
+}
+
+func watchedCalls(reads bool) map[uint64]string {
+	if reads {
+		return readingCalls
+	}
+	return tracedCalls
+}
+
 // action is what the tracer does when the call with a certain key begins: it kills the
 // process, fails the call, or does something else meanwhile.
 type action struct {
@@ -69,6 +83,7 @@ type traced struct {
 type tracer struct {
 	root   string
 	logDir string
+	names  map[uint64]string // of the calls to watch
 	act    action
 	seen   map[string]int
 	inside map[int]*call // by thread: its current call
@@ -88,6 +103,7 @@ func trace(t *testing.T, h helper, root string, act action) traced {
 	// with the goroutine.
 	done := make(chan error, 1)
 	tr := &tracer{root: root, logDir: t.TempDir(), act: act, seen: map[string]int{}, inside: map[int]*call{}}
+	tr.names = watchedCalls(h.Reads)
 	go func() {
 		runtime.LockOSThread()
 		done <- tr.run(h)
@@ -106,9 +122,9 @@ func trace(t *testing.T, h helper, root string, act action) traced {
 
 // stopAtCalls makes this process stop for its tracer only at the calls to watch: stopping at
 // all of them would take most of the time.
-func stopAtCalls() error {
+func stopAtCalls(reads bool) error {
 	code := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}} // the call's number
-	numbers := slices.Sorted(maps.Keys(tracedCalls))
+	numbers := slices.Sorted(maps.Keys(watchedCalls(reads)))
 	for i, nr := range numbers {
 		code = append(code, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jt: uint8(len(numbers) - i), K: uint32(nr)})
 	}
@@ -258,13 +274,13 @@ func (tr *tracer) leave(tid int, c *call, regs *syscall.PtraceRegs) error {
 
 // describe turns registers into a call, or nil if it is not one to watch.
 func (tr *tracer) describe(tid int, regs *syscall.PtraceRegs) *call {
-	name, ok := tracedCalls[regs.Orig_rax]
+	name, ok := tr.names[regs.Orig_rax]
 	if !ok {
 		return nil
 	}
 	c := &call{nr: regs.Orig_rax, name: name}
 	switch c.nr {
-	case unix.SYS_OPENAT, unix.SYS_MKDIRAT, unix.SYS_UNLINKAT, unix.SYS_FCHMODAT, unix.SYS_FCHOWNAT:
+	case unix.SYS_OPENAT, unix.SYS_MKDIRAT, unix.SYS_UNLINKAT, unix.SYS_FCHMODAT, unix.SYS_FCHOWNAT, unix.SYS_NEWFSTATAT, unix.SYS_READLINKAT:
 		c.path, c.flags = tr.pathAt(tid, regs.Rdi, regs.Rsi), regs.Rdx
 	case unix.SYS_STATFS:
 		c.path = readString(tid, regs.Rdi)

@@ -4,4 +4,4 @@ package seed_test
 
 import "errors"
 
-func stopAtCalls() error { return errors.ErrUnsupported }
+func stopAtCalls(bool) error { return errors.ErrUnsupported }

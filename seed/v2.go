@@ -43,7 +43,7 @@ func hasV2Data(st *State, hidden bool) (bool, error) {
 		has, err = raftlog.HasV2Writes(dirs.wal, l.segments, after)
 	}
 	if err != nil {
-		return false, &Error{Kind: Damaged, Msg: "cannot search " + dirs.data + " for v2 keys", Err: err}
+		return false, damagedUnlessUnread("cannot search "+dirs.data+" for v2 keys", err)
 	}
 	return has, nil
 }

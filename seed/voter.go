@@ -29,7 +29,7 @@ func raftVoters(st *State) (known []uint64, hasFile bool, err error) {
 		return nil, false, readError(err)
 	}
 	if known, err = raftlog.Voters(dirs.wal, l.segments); err != nil {
-		return nil, false, &Error{Kind: Damaged, Msg: "cannot read the log in " + dirs.wal, Err: err}
+		return nil, false, damagedUnlessUnread("cannot read the log in "+dirs.wal, err)
 	}
 	for _, name := range l.snaps {
 		switch voters, err := snapfile.Voters(filepath.Join(dirs.data, snapDir, name)); {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,8 +18,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/etcdinit/etcdinit/seed/internal/regular"
 )
 
 // headLimit limits how much of the first segment Inspect reads.
@@ -116,13 +113,13 @@ func Identify(dir string, names []string) (Identity, error) {
 		return Identity{}, err
 	}
 	path := filepath.Join(dir, names[len(names)-1])
-	f, err := regular.Open(path)
+	f, err := openSegment(path)
 	if err != nil {
 		return Identity{}, err
 	}
 	defer f.Close()
 	l := &Log{}
-	err = l.header(wal.NewDecoder(fileutil.NewFileReader(f)), path, true)
+	err = l.header(wal.NewDecoder(f), path, true)
 	return l.Identity, err
 }
 
@@ -152,12 +149,12 @@ func newLog(dir string, names []string) (*Log, error) {
 // head reads a segment's checksum and metadata records; in the first segment also what
 // follows, up to headLimit, and only up to the end of the bootstrap if there are more segments.
 func (l *Log) head(path string, first, only bool) error {
-	f, err := regular.Open(path)
+	f, err := openSegment(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	dec := wal.NewDecoder(fileutil.NewFileReader(f))
+	dec := wal.NewDecoder(f)
 	if err := l.header(dec, path, first); err != nil {
 		return err
 	}
@@ -244,7 +241,7 @@ func (l *Log) body(dir string, names []string, replayed *replay) error {
 
 // eachRecord calls fn for every record of the segments, except for the checksum records.
 func eachRecord(dir string, names []string, fn func(*walpb.Record) error) (err error) {
-	var files []*os.File
+	var files []*segmentFile
 	defer func() {
 		for _, f := range files {
 			err = errors.Join(err, f.Close())
@@ -252,12 +249,12 @@ func eachRecord(dir string, names []string, fn func(*walpb.Record) error) (err e
 	}()
 	readers := make([]fileutil.FileReader, 0, len(names))
 	for _, name := range names {
-		f, oerr := regular.Open(filepath.Join(dir, name))
+		f, oerr := openSegment(filepath.Join(dir, name))
 		if oerr != nil {
 			return oerr
 		}
 		files = append(files, f)
-		readers = append(readers, fileutil.NewFileReader(f))
+		readers = append(readers, f)
 	}
 	dec := wal.NewDecoder(readers...)
 	rec := &walpb.Record{}
