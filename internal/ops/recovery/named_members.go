@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
 	"go.uber.org/zap"
 
+	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
@@ -78,16 +79,27 @@ func (s *namedSnapshot) checkOldQuorum(plan *seed.Plan) error {
 
 // votersInRaftSnapshot counts the voters in the newest intact file of etcd's Snapshotter.SaveSnap. It
 // returns 0 if there is none. Snapshotter.Load is not used, because it renames damaged files.
-func votersInRaftSnapshot(dataDir string) int {
+func votersInRaftSnapshot(dataDir string) (int, error) {
 	dir := filepath.Join(dataDir, "member", "snap")
-	entries, _ := os.ReadDir(dir) // The directory may be lost with the database.
+	failedRead := func(path string, err error) error {
+		return &seed.Error{Kind: seed.Write, Msg: "cannot read " + path, Err: &fsaccess.ReadError{Err: err}}
+	}
+	entries, err := os.ReadDir(dir) // The directory may be lost with the database.
+	if fsaccess.CallFailed(err) {
+		return 0, failedRead(dir, err)
+	}
 	for _, entry := range slices.Backward(entries) {
 		if filepath.Ext(entry.Name()) != ".snap" || !entry.Type().IsRegular() {
 			continue
 		}
-		if saved, err := snap.Read(zap.NewNop(), filepath.Join(dir, entry.Name())); err == nil {
-			return len(saved.GetMetadata().GetConfState().GetVoters())
+		path := filepath.Join(dir, entry.Name())
+		saved, err := snap.Read(zap.NewNop(), path)
+		if fsaccess.CallFailed(err) {
+			return 0, failedRead(path, err)
+		}
+		if err == nil {
+			return len(saved.GetMetadata().GetConfState().GetVoters()), nil
 		}
 	}
-	return 0
+	return 0, nil
 }

@@ -29,8 +29,11 @@ func (a *agent) checkObjections() error {
 // CheckIgnoredDataDir refuses the start on an empty data directory if the directory that etcd ignores
 // in ETCD_DATA_DIR has data.
 func CheckIgnoredDataDir(etcd *etcdconf.Config) error {
-	if etcd.IgnoredDataDir == "" || !hasData(etcd.IgnoredDataDir) {
+	if etcd.IgnoredDataDir == "" {
 		return nil
+	}
+	if found, err := hasData(etcd.IgnoredDataDir); err != nil || !found {
+		return err
 	}
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonConfiguration,
@@ -47,15 +50,19 @@ func CheckIgnoredDataDir(etcd *etcdconf.Config) error {
 }
 
 // hasData reports whether a directory has an etcd's files, other than a package's default cluster.
-func hasData(dir string) bool {
+// It fails only if a read has failed, which leaves the answer unknown.
+func hasData(dir string) (bool, error) {
 	state, err := seed.Inspect(dir, "")
+	if exit.IsFailedRead(err) {
+		return false, err
+	}
 	if err != nil {
-		return exit.IsSeed(err, seed.Busy)
+		return exit.IsSeed(err, seed.Busy), nil
 	}
 	if state.PackageDefault && slices.Contains(state.Members[0].PeerURLs, etcdconf.DefaultPeerURL) {
-		return false
+		return false, nil
 	}
-	return state.Kind != seed.Empty
+	return state.Kind != seed.Empty, nil
 }
 
 // checkObjectionsBefore refuses a step for which the configuration must have fewer mistakes than the

@@ -1,0 +1,80 @@
+package recovery
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+)
+
+// makeUnreadable replaces a file by a link that no system call can follow, not even as root.
+func makeUnreadable(t *testing.T, path string) {
+	t.Helper()
+	require.NoError(t, os.RemoveAll(path))
+	require.NoError(t, os.Symlink(strings.Repeat("x", 300), path))
+}
+
+// A disk that cannot be read reports nothing. Every member must take part, so no other disk can be chosen.
+func TestUnreadableDiskStopsItsRecovery(t *testing.T) {
+	t.Parallel()
+	const received = "member/snap/000000000000005a.snap.db" // Only the check of a start reads it.
+	quorum := func(t *testing.T, o Options) error {
+		_, err := Run(t.Context(), o)
+		return err
+	}
+	ifNeeded := func(t *testing.T, o Options) error {
+		_, err := RunIfNeeded(t.Context(), o)
+		return err
+	}
+	inPlace := func(t *testing.T, o Options) error {
+		_, err := RestoreInPlace(t.Context(), o, Request{Cluster: o.OldCluster, RequestedAt: time.Now()}, time.Now())
+		return err
+	}
+	for _, tt := range []struct {
+		name string
+		file string
+		run  func(*testing.T, Options) error
+	}{
+		{name: "the database", file: "member/snap/db", run: quorum},
+		{name: "the log", file: "member/wal/0000000000000000-0000000000000000.wal", run: quorum},
+		{name: "a database from the leader", file: received, run: quorum},
+		{name: "with --if-needed", file: received, run: ifNeeded},
+		{name: "a restore in place", file: "member/snap/db", run: inPlace},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodes(t, 3)[0]
+			plan := n.plan(t)
+			require.NoError(t, plan.Apply(t.Context(), nil))
+			path := filepath.Join(n.data, tt.file)
+			makeUnreadable(t, path)
+
+			err := tt.run(t, Options{Node: n.config(t, labTime), OldCluster: plan.ClusterID, Quorum: ignoreSurvey()})
+
+			require.Equal(t, exit.Write, exit.Of(err), err)
+			message := exit.Describe(err)
+			assert.Equal(t, "cannot read "+path, message.Msg)
+			assert.Contains(t, message.Hints, "try again, because the error may be temporary")
+			assert.Empty(t, message.Commands)
+		})
+	}
+}
+
+func TestUnreadableRaftSnapshotIsNotMissing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "member"), 0o700))
+	_, err := votersInRaftSnapshot(dir)
+	require.NoError(t, err)
+
+	makeUnreadable(t, filepath.Join(dir, "member", "snap"))
+	_, err = votersInRaftSnapshot(dir)
+
+	assert.Equal(t, exit.Write, exit.Of(err))
+}
