@@ -32,7 +32,11 @@ func (o Options) connect() (*s3Client, error) { return o.connectThrough(newTrans
 
 // connectThrough makes a client whose requests all go through the results of transport.
 func (o Options) connectThrough(transport func(roots *x509.CertPool, proxy bool) http.RoundTripper) (*s3Client, error) {
-	p, err := o.readProfile()
+	files, err := o.readAWSFiles()
+	if err != nil {
+		return nil, err
+	}
+	p, err := files.profile()
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +62,7 @@ func (o Options) connectThrough(transport func(roots *x509.CertPool, proxy bool)
 		return nil, err
 	}
 	proxied := hostCheck{c, stall.Transport{Next: transport(roots, true), Limit: o.StallLimit()}}
-	keys, err := o.keySource(p, c.region.value, proxied, hostCheck{c, transport(roots, false)})
+	keys, err := o.keySource(files, p, c.region.value, proxied, hostCheck{c, transport(roots, false)})
 	if err != nil {
 		return nil, err
 	}
