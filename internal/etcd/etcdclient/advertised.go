@@ -15,6 +15,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
+// peerListLimit limits the answer of /members. A real member needs about 200 bytes, but a decoded
+// list can need a hundred times the memory of its text.
+const peerListLimit = 256 << 10
+
 // Connects reports whether one of the endpoints accepts a connection with this access.
 func (a Access) Connects(ctx context.Context, endpoints []string) bool {
 	ctx, cancel := dial.WithTimeout(ctx, DialTime)
@@ -73,7 +77,14 @@ func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
 		IsLearner  bool     `json:"isLearner"`
 	}
 	cluster, err := types.IDFromString(resp.Header.Get("X-Etcd-Cluster-Id"))
-	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, pageLimit)).Decode(&members) != nil {
+	body := &io.LimitedReader{R: resp.Body, N: peerListLimit}
+	if err == nil {
+		err = json.NewDecoder(body).Decode(&members)
+	}
+	if err != nil && body.N == 0 {
+		return List{}, &Error{Other, what, fmt.Errorf("the answer is larger than %d KiB", peerListLimit>>10)}
+	}
+	if err != nil {
 		return List{}, &Error{Other, what, fmt.Errorf("no member list of an etcd (HTTP %s)", resp.Status)}
 	}
 	list := List{ClusterID: cluster}
