@@ -31,6 +31,8 @@ type Objection struct {
 	Lost bool
 	// setting is the flag name of the lost setting, or "" if it is unknown.
 	setting string
+	// text is that of Err. It is slow to make, and each later objection is compared with it.
+	text string
 }
 
 // Warning is the objection as a warning, for a run that goes on.
@@ -63,8 +65,12 @@ func (o *Objections) AddLost(setting string, err error) {
 }
 
 func (o *Objections) add(objection Objection) {
-	same := func(known Objection) bool { return known.Err.Error() == objection.Err.Error() }
-	if objection.Err != nil && !slices.ContainsFunc(*o, same) {
+	if objection.Err == nil {
+		return
+	}
+	objection.text = objection.Err.Error()
+	same := func(known Objection) bool { return known.text == objection.text }
+	if !slices.ContainsFunc(*o, same) {
 		*o = append(*o, objection)
 	}
 }
