@@ -52,8 +52,11 @@ func (a *agent) awaitVolume(out decision.Outcome) error {
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
 	a.join.restartGracePeriod(out)
 	next := time.Now().Add(bootPause)
-	if out.Rule == decision.RuleJustBootedAlone && a.listenForUnlistedEtcd(ctx) { // a single member has no barrier that listens
-		return nil
+	if out.Rule == decision.RuleJustBootedAlone { // a single member has no barrier that listens
+		connected, _ := a.listenForUnlistedEtcd(ctx) // Only the seed must wait for the address.
+		if connected {
+			return nil
+		}
 	}
 	a.awaitChange(ctx, time.Until(next))
 	if sleep.Canceled(ctx) {

@@ -1,0 +1,128 @@
+package agent
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/start/restore"
+)
+
+// lateAddress gives a node --listen-self, a wildcard for peers, and an address that comes late.
+type lateAddress struct {
+	listed, bindable atomic.Bool
+}
+
+// use fails the test at any listener but the one at the member's address. That address is not on
+// loopback, which is never late, so the listener is really opened at the lab's address.
+func (l *lateAddress) use(t *testing.T, n *node) func(*Config) {
+	t.Helper()
+	n.dns(n.name, privateIP)
+	n.flags = append(n.flags, etcdFlag("listen-peer-urls", "http://"+n.addr("0.0.0.0")))
+	envFile := filepath.Join(t.TempDir(), "env")
+	return func(c *Config) {
+		c.Handoff.ListenSelf = true
+		c.Handoff.EnvFile = envFile
+		c.IfRunning = decision.Join
+		c.Discovery.SizeGiven = true
+		c.Discovery.SelfIP = netip.MustParseAddr(privateIP)
+		c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
+			if l.listed.Load() {
+				return []netip.Addr{netip.MustParseAddr(privateIP)}, nil
+			}
+			return []netip.Addr{netip.MustParseAddr(publicIP)}, nil
+		}
+		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr != n.addr(n.lab.ip(4)) {
+				return unreachable(ctx, network, addr)
+			}
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		}
+		c.bind = func(ctx context.Context, network, addr string) (net.Listener, error) {
+			assert.Equal(t, n.addr(privateIP), addr)
+			if !l.bindable.Load() {
+				return nil, syscall.EADDRNOTAVAIL
+			}
+			return new(net.ListenConfig).Listen(ctx, network, n.addr(n.ip))
+		}
+	}
+}
+
+func (l *lateAddress) arrive() {
+	l.bindable.Store(true)
+	l.listed.Store(true)
+}
+
+// The first node of a grown cluster lists only itself, and has lost its disk.
+func TestSingleMemberListensOnceItHasItsAddress(t *testing.T) {
+	t.Parallel()
+	for name, listed := range map[string]bool{"absent": false, "tentative": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := bare{newLab(t, 1).node(t, "m1")}
+			members := append(b.list(t, "m1"), b.started(4)...)
+			b.runs(t, "a", members, 4)
+			b.connects(t, b.url(4))
+			var address lateAddress
+			address.listed.Store(listed)
+			r := b.node.start(t, address.use(t, b.node))
+			r.sees("this member's address")
+			wantUnseeded(t, b.node)
+			address.arrive()
+			_, err := r.end()
+			assert.Equal(t, exit.Unsafe, exit.Of(err), err)
+			wantUnseeded(t, b.node)
+		})
+	}
+}
+
+// listeningSource listens for a running cluster, like a restore in place on an empty disk.
+type listeningSource struct{ restore.SnapshotSource }
+
+func (listeningSource) Recovery() *diagnosis.Recovery { return &diagnosis.Recovery{InPlace: true} }
+
+func (listeningSource) Choose(ctx context.Context, peers restore.Peers) (restore.Choice, error) {
+	peers.Listen(ctx)
+	return restore.Choice{}, &exit.Error{Status: exit.Unsafe, Reason: exit.ReasonNothingLeft, Msg: "no data"}
+}
+
+func TestNoListenerBeforeTheAddress(t *testing.T) {
+	t.Parallel()
+	dir := folderWith(t, 5)
+	inPlace := func(c *Config) { c.Restore.Source = listeningSource{c.Restore.Source} }
+	for name, changes := range map[string][]func(*Config){
+		"a bootstrap":        nil,
+		"a restore":          {from(t, dir)},
+		"the boot wait":      {from(t, dir), justBooted().use},
+		"a restore in place": {from(t, dir), inPlace},
+		"a manual restore":   {func(c *Config) { c.ManualRestore = true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newLab(t, 1).node(t, "m1")
+			r := n.start(t, append(changes, new(lateAddress).use(t, n))...)
+			r.sees("this member's address")
+			wantUnseeded(t, n)
+		})
+	}
+}
+
+func toleratedMistake(c *Config) {
+	c.Etcd.Objections.Add(etcdconf.Tolerated, configError(exit.ReasonConfiguration, "a mistake", nil))
+}
+
+func TestRefusalComesBeforeTheAddress(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, 1).node(t, "m1")
+	n.start(t, new(lateAddress).use(t, n), toleratedMistake).refused(exit.Config, "configuration", "a mistake")
+}
