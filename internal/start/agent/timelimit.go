@@ -59,10 +59,11 @@ func (l *timeLimit) whileProgressing(ctx context.Context, limit time.Duration) (
 	reading, cancel := context.WithCancelCause(l.unlimited)
 	var transfer stall.Detector
 	stop := context.AfterFunc(ctx, func() {
-		if !errors.Is(context.Cause(ctx), errClusterAppeared) {
+		cause := context.Cause(ctx)
+		if !errors.Is(cause, errClusterAppeared) && !errors.Is(cause, errDirChanged) {
 			transfer.Wait(reading, limit)
 		}
-		cancel(context.Cause(ctx))
+		cancel(cause)
 	})
 	return reading, transfer.Progress, func() { stop(); cancel(nil) }
 }
