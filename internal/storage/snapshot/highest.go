@@ -26,7 +26,9 @@ func (l *Listing) HighestByName() (highest Highest) {
 		return highest
 	}
 	for _, s := range slices.Backward(l.Ours()) {
-		highest = highest.Max(Highest{Path: l.Path(s.File.Name), Revision: s.Revision})
+		if s.Revision > highest.Revision {
+			highest = Highest{Path: l.Path(s.File.Name), Revision: s.Revision}
+		}
 	}
 	return highest
 }

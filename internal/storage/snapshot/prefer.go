@@ -34,7 +34,7 @@ func Prefer(offers []Offer, now time.Time) (string, bool) {
 		}
 		revisions[o.Name] = max(revisions[o.Name], o.Revision)
 	}
-	slices.SortFunc(files, func(a, b snapstore.Entry) int { return cmp.Compare(a.Name, b.Name) }) // ours begin with their time
+	snapstore.SortByName(files) // ours begin with their time
 	ranked, ambiguous := rankNames(snapstore.Snapshots(files), now)
 	if ambiguous != nil || len(files) == 0 {
 		return "", false

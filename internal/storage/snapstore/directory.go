@@ -1,6 +1,7 @@
 package snapstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,29 +30,63 @@ const (
 )
 
 // directory is a Store in a file system.
-type directory struct{ at Location }
+type directory struct {
+	at         Location
+	maxEntries int
+	onEntry    func() // called for each entry of a listing
+}
 
 func (d directory) Location() Location { return d.at }
 
-func (d directory) List(context.Context) ([]Entry, error) {
-	names, err := os.ReadDir(d.at.Dir)
+// eachEntry calls visit for all entries of the directory, in any order. It keeps only a few in memory.
+func (d directory) eachEntry(ctx context.Context, visit func(fs.DirEntry) error) error {
+	// The final slash makes the call fail for a pipe, instead of waiting for its writer.
+	dir, err := os.Open(d.at.Join(""))
 	if err != nil {
-		return nil, d.failure("list", d.at.Dir, err)
+		return d.failure("list", d.at.Dir, err)
 	}
-	var files []Entry
-	for _, name := range names {
-		if !isListed(name.Name()) || name.IsDir() {
-			continue
+	defer dir.Close()
+	seen := tally{at: d.at, limit: d.maxEntries}
+	for {
+		entries, err := dir.ReadDir(pageEntries)
+		if errors.Is(err, io.EOF) {
+			return nil
 		}
-		switch info, err := os.Stat(d.at.Join(name.Name())); {
+		if err != nil {
+			return d.failure("list", d.at.Dir, err)
+		}
+		for _, entry := range entries {
+			if seen.entries >= pageEntries && ctx.Err() != nil { // A short listing may finish.
+				return cmp.Or(seen.timeout(ctx), context.Cause(ctx))
+			}
+			if err = seen.add(); err != nil {
+				return err
+			}
+			if err = visit(entry); err != nil {
+				return err
+			}
+			d.onEntry()
+		}
+	}
+}
+
+func (d directory) List(ctx context.Context) ([]Entry, error) { return list(ctx, d, listBudget) }
+
+func (d directory) Scan(ctx context.Context, c Collector) error {
+	c.Reset()
+	return d.eachEntry(ctx, func(entry fs.DirEntry) error {
+		if !isListed(entry.Name()) || entry.IsDir() {
+			return nil
+		}
+		switch info, err := os.Stat(d.at.Join(entry.Name())); {
 		case errors.Is(err, fs.ErrNotExist): // pruned just now, or a link to nothing
 		case err != nil:
-			return nil, d.failure("list", d.at.Dir, err)
+			return d.failure("list", d.at.Dir, err)
 		case info.Mode().IsRegular():
-			files = append(files, entryOf(info))
+			c.Add(entryOf(info))
 		}
-	}
-	return files, nil
+		return nil
+	})
 }
 
 func entryOf(info fs.FileInfo) Entry {
@@ -174,15 +209,18 @@ func (d directory) Remove(_ context.Context, name string) error {
 }
 
 func (d directory) RemoveUnfinished(ctx context.Context) (removed int, err error) {
-	names, err := os.ReadDir(d.at.Dir)
+	var unfinished []fs.DirEntry
+	err = d.eachEntry(ctx, func(entry fs.DirEntry) error {
+		if strings.HasPrefix(entry.Name(), unfinishedPrefix) && strings.HasSuffix(entry.Name(), unfinishedSuffix) {
+			unfinished = append(unfinished, entry)
+		}
+		return nil
+	})
 	if err != nil {
-		return 0, d.failure("list", d.at.Dir, err)
+		return 0, err
 	}
 	var now time.Time
-	for _, name := range names {
-		if !strings.HasPrefix(name.Name(), unfinishedPrefix) || !strings.HasSuffix(name.Name(), unfinishedSuffix) {
-			continue
-		}
+	for _, name := range unfinished {
 		if now.IsZero() {
 			now = d.now()
 		}

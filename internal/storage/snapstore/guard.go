@@ -83,12 +83,26 @@ type guardedDirectory struct {
 
 func (g guardedDirectory) Location() Location { return g.dir.at }
 
-func (g guardedDirectory) List(ctx context.Context) ([]Entry, error) {
-	return guard(ctx, g.options, "list", g.dir.at.Dir, func() ([]Entry, error) { return g.dir.List(ctx) })
+// guardListing is Guard for a call that lists the directory. Each entry counts as progress.
+func guardListing[T any](
+	ctx context.Context, g guardedDirectory, action string, call func(context.Context, directory) (T, error),
+) (T, error) {
+	return Guard(ctx, g.options, action, g.dir.at.Dir, func(ctx context.Context, progress *stall.Detector) (T, error) {
+		watched := g.dir
+		watched.onEntry = progress.Progress
+		return call(ctx, watched)
+	})
+}
+
+func (g guardedDirectory) List(ctx context.Context) ([]Entry, error) { return list(ctx, g, listBudget) }
+
+func (g guardedDirectory) Scan(ctx context.Context, c Collector) error {
+	_, err := guardListing(ctx, g, "list", func(ctx context.Context, d directory) (any, error) { return nil, d.Scan(ctx, c) })
+	return err
 }
 
 func (g guardedDirectory) Folders(ctx context.Context) ([]Store, error) {
-	folders, err := guard(ctx, g.options, "list", g.dir.at.Dir, func() ([]Store, error) { return g.dir.Folders(ctx) })
+	folders, err := guardListing(ctx, g, "list", func(ctx context.Context, d directory) ([]Store, error) { return d.Folders(ctx) })
 	for i, folder := range folders {
 		folders[i] = NewStore(folder.Location(), g.options)
 	}
@@ -129,7 +143,7 @@ func (g guardedDirectory) Remove(ctx context.Context, name string) error {
 }
 
 func (g guardedDirectory) RemoveUnfinished(ctx context.Context) (int, error) {
-	return guard(ctx, g.options, "clean up", g.dir.at.Dir, func() (int, error) { return g.dir.RemoveUnfinished(ctx) })
+	return guardListing(ctx, g, "clean up", func(ctx context.Context, d directory) (int, error) { return d.RemoveUnfinished(ctx) })
 }
 
 // watchedWriter runs the clock during each call of the file system.

@@ -8,7 +8,7 @@ import (
 // MakeDirectory creates the directory of a location if it is missing. With testWrite, it also writes
 // and removes a hidden file there.
 func MakeDirectory(at Location, testWrite bool) error {
-	d := directory{at}
+	d := directory{at: at}
 	if err := os.MkdirAll(at.Dir, 0o750); err != nil || !testWrite {
 		return d.failure("create", at.Dir, err)
 	}

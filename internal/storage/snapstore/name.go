@@ -87,18 +87,28 @@ type Snapshot struct {
 	File Entry
 }
 
-// Snapshots returns the files that have our names, the oldest first if files come from List. It leaves
-// out NAME.age beside NAME, which is a copy that a script has made.
+// Snapshots returns the files that have our names, the oldest first. files must be in the order of List. It
+// leaves out NAME.age beside NAME, which is a copy that a script has made.
 func Snapshots(files []Entry) []Snapshot {
-	copies := make(map[string]bool, len(files))
+	// Counting first avoids the copies of a growing slice, which can have many megabytes.
+	most := 0
 	for _, file := range files {
-		copies[file.Name+EncryptedSuffix] = true
-	}
-	var list []Snapshot
-	for _, file := range files {
-		if name, ok := ParseName(file.Name); ok && !copies[file.Name] {
-			list = append(list, Snapshot{Name: name, File: file})
+		if strings.HasPrefix(file.Name, namePrefix) {
+			most++
 		}
+	}
+	list := make([]Snapshot, 0, most)
+	for _, file := range files {
+		name, ours := ParseName(file.Name)
+		if !ours {
+			continue
+		}
+		if name.Encrypted {
+			if _, isCopy := Find(files, strings.TrimSuffix(file.Name, EncryptedSuffix)); isCopy {
+				continue
+			}
+		}
+		list = append(list, Snapshot{Name: name, File: file})
 	}
 	return list
 }

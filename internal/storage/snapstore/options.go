@@ -23,6 +23,8 @@ type Options struct {
 	Attempts int
 	// Stall replaces the result of StallLimit, unless it is 0.
 	Stall time.Duration
+	// MaxEntries replaces the length at which a listing is given up, unless it is 0.
+	MaxEntries int
 	// Log gets the retries and the waits. It may be nil.
 	Log *zap.Logger
 }
@@ -32,6 +34,8 @@ type Options struct {
 func (o Options) StallLimit() time.Duration {
 	return cmp.Or(o.Stall, max(min(o.Timeout, stall.Limit), o.Timeout/2), stall.Limit)
 }
+
+func (o Options) entryLimit() int { return cmp.Or(o.MaxEntries, maxEntries) }
 
 func (o Options) log() *zap.Logger { return cmp.Or(o.Log, zap.NewNop()) }
 

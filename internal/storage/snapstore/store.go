@@ -29,6 +29,9 @@ type Store interface {
 	// List returns all files in the order of their names, or an error, never a part. It leaves out
 	// subdirectories and names that start with a dot, such as those of unfinished files.
 	List(ctx context.Context) ([]Entry, error)
+	// Scan passes the files of List to c, and keeps none itself. After an error, c has only a part and may
+	// still receive files, so it must not be used.
+	Scan(ctx context.Context, c Collector) error
 	// Folders returns the stores of the subdirectories, except lost+found and those whose names start
 	// with a dot.
 	Folders(ctx context.Context) ([]Store, error)
@@ -53,7 +56,7 @@ func NewStore(at Location, s3 Options) Store {
 	if at.IsS3() {
 		return newBucket(at, s3)
 	}
-	return guardedDirectory{directory{at}, s3}
+	return guardedDirectory{directory{at: at, maxEntries: s3.entryLimit(), onEntry: func() {}}, s3}
 }
 
 // isListed reports whether List returns a file of this name.
@@ -61,6 +64,16 @@ func isListed(name string) bool {
 	return name != "" && !strings.HasPrefix(name, ".") && !strings.Contains(name, "/")
 }
 
-func sortByName(files []Entry) {
+// SortByName puts files into the order of List.
+func SortByName(files []Entry) {
 	slices.SortFunc(files, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// Find returns the file of this name. files must be in the order of List.
+func Find(files []Entry, name string) (Entry, bool) {
+	at, found := slices.BinarySearchFunc(files, name, func(f Entry, name string) int { return strings.Compare(f.Name, name) })
+	if !found {
+		return Entry{}, false
+	}
+	return files[at], true
 }
