@@ -24,6 +24,7 @@ func TestLinesForTheReadersUnitSetNoListenerOrUser(t *testing.T) {
 			copied[path] += block.Text + "\n"
 		}
 	}
+	assert.Contains(t, copied, "../../docs/add-to-unit.md")
 	for path, text := range copied {
 		for _, line := range setting.FindAllString(text, -1) {
 			t.Errorf("%s replaces a setting of the reader: %s", path, line)
@@ -34,13 +35,16 @@ func TestLinesForTheReadersUnitSetNoListenerOrUser(t *testing.T) {
 // The manual puts a join's and a restore's settings into etcdinit.env, so each drop-in that it shows must load that file.
 func TestDropInsOnPagesLoadTheSettings(t *testing.T) {
 	const want = "\nEnvironmentFile=-/etc/etcd/etcdinit.env\n"
+	checked := 0
 	for _, path := range glob(t, "../../docs/add-to-unit.md", "../../docs/hosts/README.md") {
 		for _, block := range pagetest.Read(t, path).Blocks {
-			if startsEtcd(block.Text) && !strings.Contains(block.Text, want) {
-				t.Errorf("%s: the drop-in under %q is\n%s\nwant the line %q", path, block.Heading, block.Text, want)
+			if startsEtcd(block.Text) {
+				checked++
+				assert.Contains(t, block.Text, want, "%s, %s", path, block.Heading)
 			}
 		}
 	}
+	assert.NotZero(t, checked)
 }
 
 // A member that waits for a restore in place must not give up while the reader restarts the others.

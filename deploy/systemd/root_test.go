@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
@@ -82,8 +84,10 @@ func installedUnits(t *testing.T) map[string][]string {
 // etcd's user could become root through a variable such as PATH, or through a program or a link.
 func TestRootUsesNoFileOfEtcdsUser(t *testing.T) {
 	writable := regexp.MustCompile(`/run/etcdinit\b|/var/lib/etcd\b`).MatchString
+	checked := 0
 	for name, unit := range installedUnits(t) {
 		for _, command := range rootCommands(unit) {
+			checked++
 			if slices.ContainsFunc(values(unit, "EnvironmentFile"), writable) {
 				t.Errorf("%s: root gets variables from etcd's user in %s", name, command)
 			}
@@ -92,4 +96,5 @@ func TestRootUsesNoFileOfEtcdsUser(t *testing.T) {
 			}
 		}
 	}
+	assert.NotZero(t, checked)
 }

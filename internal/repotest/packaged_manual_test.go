@@ -42,11 +42,14 @@ func TestLinksOfPackagedManual(t *testing.T) {
 	t.Chdir(manual)
 	checkLinks(t, files(t))
 	repositoryLink := regexp.MustCompile(`/blob/v1\.2\.3/([^#)]+)`)
+	checked := 0
 	for _, name := range files(t) {
 		for _, match := range repositoryLink.FindAllStringSubmatch(read(t, name), -1) {
+			checked++
 			_, err := os.Stat(filepath.Join(root, match[1]))
 			require.NoError(t, err, name)
 			assert.NotRegexp(t, `^docs/`, match[1], name)
 		}
 	}
+	assert.NotZero(t, checked, "links to the repository")
 }

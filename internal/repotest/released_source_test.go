@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"go/ast"
+	"go/format"
 	"go/parser"
 	"go/token"
 	"go/types"
@@ -28,12 +29,14 @@ func TestReleasedSourceNames(t *testing.T) {
 		if path.Ext(name) != ".go" || notProduct.MatchString(name) {
 			continue
 		}
-		source := read(t, name)
-		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
+		positions := token.NewFileSet()
+		file, err := parser.ParseFile(positions, name, read(t, name), parser.SkipObjectResolution)
 		require.NoError(t, err)
+		var withoutComments strings.Builder // The parser has dropped them.
+		require.NoError(t, format.Node(&withoutComments, positions, file))
 		fields = append(fields, encodedFields(file)...)
 		values = append(values, enumeratedValues(file)...)
-		values = append(values, literalNames(name, source)...)
+		values = append(values, literalNames(name, withoutComments.String())...)
 	}
 	golden.Released(t, "api/released/json.txt", fields)
 	golden.Released(t, "api/released/strings.txt", values)
