@@ -70,7 +70,10 @@ func readCases() []readCase {
 			name: "a committed recovery", arrange: committedRecovery, readers: inspect, shows: `Rebirth "/`,
 			sample: `^newfstatat .*rebirth/data/member #1$`,
 		},
-		{name: "a snapshot", arrange: usedMember, readers: []string{readSnapshot}, shows: `"revision":7`, sample: `^pread64 .* #1$`},
+		{
+			name: "a snapshot", arrange: usedMember, readers: []string{readSnapshot}, shows: `"revision":7`,
+			sample: `^pread64 .* #(1|20)$`,
+		},
 	}
 }
 

@@ -66,6 +66,17 @@ func TestUnreadableDiskStopsItsRecovery(t *testing.T) {
 	}
 }
 
+func TestUnreadableLogIsNotADamagedOne(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 1)[0]
+	require.NoError(t, n.plan(t).Apply(t.Context(), nil))
+	makeUnreadable(t, filepath.Join(n.data, "member", "wal"))
+
+	_, err := clusterInLog(n.config(t, labTime).Etcd)
+
+	assert.Equal(t, exit.Write, exit.Of(err))
+}
+
 func TestUnreadableRaftSnapshotIsNotMissing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
