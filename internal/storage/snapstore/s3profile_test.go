@@ -84,7 +84,7 @@ func TestProfileErrorsNameTheFileAndNoSecret(t *testing.T) {
 	const sso = "[profile b]\nsso_role_name = r\nsso_account_id = 1\nsso_start_url = u\n"
 	for _, tt := range []struct{ name, config, credentials, env, want string }{
 		{name: "syntax", credentials: "[b]\nSECRET#\n", want: "credentials is not a valid .* profile b .*line 2"},
-		{name: "half a pair", credentials: "[b]\naws_secret_access_key =\n SECRET#\naws_access_key_id = A", want: "b in credentials has only one"},
+		{name: "one key", credentials: "[b]\naws_secret_access_key =\n SECRET#\naws_access_key_id = A", want: "b in credentials has only one"},
 		{name: "control character", credentials: "[b]\n" + keyPair("A\x01"), want: "profile b in credentials contains binary"},
 		{name: "another profile", credentials: "[c]\n" + keyPair("A"), want: `no profile b.*credentials has no aws_access_key_id under \[b\]`},
 		{name: "no section", credentials: keyPair("A"), env: "AWS_PROFILE=", want: `credentials has no aws_access_key_id under \[default\]`},
