@@ -8,18 +8,40 @@ import (
 	"gopkg.in/ini.v1"
 )
 
+// keySection is a section that may have a profile's static keys.
+type keySection struct {
+	file    awsFile
+	section string
+}
+
+// keySections returns the sections in the order of their precedence. Those that AWS's tools ignore
+// come last, and are left out if the profile uses SSO or a credential_process.
+func (f awsFiles) keySections() []keySection {
+	prefixed := "profile " + f.profileName
+	inConfig := prefixed
+	if f.profileName == "default" && f.config.sections[prefixed] == nil {
+		inConfig = f.profileName
+	}
+	valid := []keySection{
+		{file: f.credentials, section: f.profileName},
+		{file: f.config, section: inConfig},
+	}
+	for _, s := range valid {
+		p := s.file.settings(s.section, "", "")
+		if p["sso_role_name"].isSet() || p["credential_process"].isSet() {
+			return valid
+		}
+	}
+	return append(valid,
+		keySection{file: f.config, section: f.profileName},
+		keySection{file: f.credentials, section: prefixed},
+	)
+}
+
 // staticKeys returns the profile's keys and their place. They all come from one section, because a
 // secret or a token fits only its own key ID. The place is "" if the profile has no keys.
 func (f awsFiles) staticKeys() (keys credentials.Value, place string, err error) {
-	for _, candidate := range []struct {
-		file    awsFile
-		section string
-	}{
-		{file: f.credentials, section: f.profileName},
-		{file: f.config, section: "profile " + f.profileName},
-		{file: f.config, section: f.profileName},
-		{file: f.credentials, section: "profile " + f.profileName}, // AWS's tools ignore this one
-	} {
+	for _, candidate := range f.keySections() {
 		place = f.place(candidate.file)
 		p := candidate.file.settings(candidate.section, "", place)
 		switch id, secret, token := p[keyID], p[secretKey], p[sessionToken]; {

@@ -60,6 +60,39 @@ func TestKeysOfAProfile(t *testing.T) {
 	}
 }
 
+func TestKeysThatAWSIgnoresReplaceNoOtherSource(t *testing.T) {
+	const sso = "sso_role_name = r\n"
+	const process = "credential_process = get keys\n"
+	keys := keyPair("A")
+	for _, tt := range []struct{ name, config, credentials, env, want string }{
+		{name: "SSO", config: "[profile b]\n" + sso + "[b]\n" + keys, want: "sso_role_name"},
+		{
+			name: "process", config: "[profile b]\n" + process, credentials: "[profile b]\n" + keys,
+			want: "credential_process",
+		},
+		{
+			name: "two defaults", config: "[profile default]\n" + sso + "[default]\n" + keys,
+			env: "AWS_PROFILE=", want: "sso_role_name",
+		},
+		{
+			name: "one default", config: "[default]\n" + keys, credentials: "[default]\n" + process,
+			env: "AWS_PROFILE=", want: "the AWS profile default in config",
+		},
+		{
+			name: "no other source", config: "[profile b]\nregion = r\n[b]\n" + keys,
+			want: "the AWS profile b in config",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b, ok := withAWSFiles(t, tt.config, tt.credentials, tt.env).(*bucket)
+			require.True(t, ok)
+			client, err := b.client()
+			require.NoError(t, err)
+			assert.Regexp(t, "^"+tt.want, client.keyOrigin)
+		})
+	}
+}
+
 // Root can enter any directory, so for root the row with /dev/null above stands for this case.
 func TestKeysBesideAClosedHome(t *testing.T) {
 	store := withAWSFiles(t, "", "[b]\n"+keyPair("A"), "AWS_CONFIG_FILE= HOME=home/etcd")
