@@ -39,10 +39,11 @@ func TestNamedFileNeedsNoEndOfTheListing(t *testing.T) {
 	}
 }
 
-func TestNamedFileIsFoundAfterAListingHasTakenAllTheTime(t *testing.T) {
-	t.Parallel()
+// listUntilTimeout lists the key of an object. The time runs out after the listing's first page.
+func listUntilTimeout(t *testing.T, key string) (*Listing, error) {
+	t.Helper()
 	server := s3test.Start(t)
-	server.Put(t, "prod/backup.db", []byte("data"))
+	server.Put(t, key, []byte("data"))
 	ctx := deadline.New()
 	var requests atomic.Int64
 	server.SetHook(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -53,9 +54,20 @@ func TestNamedFileIsFoundAfterAListingHasTakenAllTheTime(t *testing.T) {
 		}
 		s3test.EndlessListing(w, r, next)
 	})
-	listing, err := inBucket(t, server, "prod/backup.db").List(ctx)
+	return inBucket(t, server, key).List(ctx)
+}
+
+func TestNamedFileIsFoundAfterAListingHasTakenAllTheTime(t *testing.T) {
+	t.Parallel()
+	listing, err := listUntilTimeout(t, "prod/backup.db")
 	require.NoError(t, err)
 	assert.True(t, listing.Single())
+}
+
+func TestSlowListingIsNotReplacedByAnObjectWithTheFoldersName(t *testing.T) {
+	t.Parallel()
+	_, err := listUntilTimeout(t, "prod")
+	assert.True(t, snapstore.IsTemporary(err), err)
 }
 
 // Allocations stand for the time, which depends on the machine.
