@@ -10,9 +10,13 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/ownprocess"
 )
 
 func TestRefusingSourceStopsAllButASaveOnAMember(t *testing.T) {
+	if ownprocess.Delegate(t) {
+		return
+	}
 	members, _ := startCluster(t, 1, func(*embed.Config) {})
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
