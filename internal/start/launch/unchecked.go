@@ -76,7 +76,10 @@ func (u Unchecked) builder() *handoff.Builder {
 func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 	etcd := u.Etcd
 	if err := u.WrongValue; err != nil {
-		if volume.IsEmpty(etcd) {
+		switch empty, failedRead := volume.IsEmpty(etcd); {
+		case failedRead != nil:
+			return failedRead
+		case empty:
 			return exit.Usage(err)
 		}
 		exit.Describe(err).Warn(u.Program.Log)
@@ -86,11 +89,14 @@ func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 		return err
 	}
 	mistake := cmp.Or(etcd.Objections.Refusal(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
-	if mistake != nil && volume.IsEmpty(etcd) {
-		return mistake
-	}
-	if u.EmptyDiskSetting == "" || !volume.IsEmpty(etcd) {
+	if mistake == nil && u.EmptyDiskSetting == "" {
 		return nil
+	}
+	if empty, err := volume.IsEmpty(etcd); !empty {
+		return err
+	}
+	if mistake != nil {
+		return mistake
 	}
 	return &exit.Error{
 		Status: exit.Config, Reason: exit.ReasonConfiguration,

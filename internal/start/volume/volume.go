@@ -45,7 +45,11 @@ func Await(ctx context.Context, etcd *etcdconf.Config, marker string, timeout ti
 	defer cancel()
 	for attempt := 1; ; attempt++ {
 		dir := Unmarked(etcd, marker)
-		if dir == "" || !IsEmpty(etcd) {
+		if dir == "" {
+			return nil
+		}
+		empty, failedRead := IsEmpty(etcd)
+		if !empty && failedRead == nil {
 			return nil
 		}
 		unmarked := Refusal(dir, marker, "check that the volume is mounted")
@@ -57,12 +61,19 @@ func Await(ctx context.Context, etcd *etcdconf.Config, marker string, timeout ti
 		if sleep.Canceled(ctx) {
 			return context.Cause(ctx)
 		}
+		if failedRead != nil {
+			return failedRead
+		}
 		return unmarked
 	}
 }
 
-// IsEmpty reports whether etcd would find no data. A directory that cannot be read is left to etcd.
-func IsEmpty(etcd *etcdconf.Config) bool {
+// IsEmpty reports whether etcd would find no data. It fails only after a failed read, which leaves
+// the answer unknown. A directory that is locked or lacks a permission is left to etcd.
+func IsEmpty(etcd *etcdconf.Config) (bool, error) {
 	state, err := seed.Inspect(etcd.DataDir, etcd.WALDir)
-	return err == nil && state.Kind == seed.Empty
+	if exit.IsFailedRead(err) {
+		return false, err
+	}
+	return err == nil && state.Kind == seed.Empty, nil
 }
