@@ -10,9 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/testkit/lengthy"
 )
 
 func TestCommandsAcceptEveryFlagOfEtcd(t *testing.T) {
+	lengthy.LeaveToCI(t)
 	table, err := os.ReadFile("../etcd/etcdconf/keys.txt")
 	require.NoError(t, err)
 	var args []string
