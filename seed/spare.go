@@ -83,7 +83,7 @@ func openWALDir(dirs layout) (*stage.Handle, error) {
 	if os.Geteuid() != 0 {
 		return stage.OpenHandle(resolve(dirs.wal))
 	}
-	if dirs.separate {
+	if dirs.separateWAL {
 		return stage.OpenHandle(dirs.wal)
 	}
 	data, err := stage.OpenHandle(resolve(dirs.data))

@@ -33,7 +33,7 @@ func hasV2Data(st *State, hidden bool) (bool, error) {
 	}
 	var has bool
 	var after uint64
-	for _, name := range slices.Backward(l.snaps) {
+	for _, name := range slices.Backward(l.snapFiles) {
 		has, after, err = snapfile.HasV2Keys(filepath.Join(dirs.data, snapDir, name), hidden)
 		if !errors.Is(err, snapfile.ErrCorrupt) { // etcd also falls back to an older file
 			break

@@ -31,7 +31,7 @@ func raftVoters(st *State) (known []uint64, hasFile bool, err error) {
 	if known, err = raftlog.Voters(dirs.wal, l.segments); err != nil {
 		return nil, false, damagedUnlessUnread("cannot read the log in "+dirs.wal, err)
 	}
-	for _, name := range l.snaps {
+	for _, name := range l.snapFiles {
 		switch voters, err := snapfile.Voters(filepath.Join(dirs.data, snapDir, name)); {
 		case err == nil:
 			known = append(known, voters...)

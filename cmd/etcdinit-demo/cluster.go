@@ -30,7 +30,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/nameserver"
 )
 
-const patience = 2 * time.Minute
+const stepTimeout = 2 * time.Minute
 
 // member is one node: it has its own address, and directories that would be on its own machine
 // in a real cluster.
@@ -65,7 +65,7 @@ type cluster struct {
 	members              []*member
 	dns                  *nameserver.Server
 	config               string
-	start                time.Time
+	bootedAt             time.Time
 }
 
 // checkAddresses makes sure that the ports of all members are free; if not, the error is one
@@ -83,7 +83,7 @@ func (c *cluster) checkAddressesOf(m *member) error {
 	for _, port := range []int{c.peerPort, c.clientPort} {
 		l, err := net.Listen("tcp4", net.JoinHostPort(m.addr.String(), strconv.Itoa(port)))
 		if err != nil {
-			return explain(m, port, err)
+			return listenError(m, port, err)
 		}
 		if err := l.Close(); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (c *cluster) checkAddressesOf(m *member) error {
 	return nil
 }
 
-func explain(m *member, port int, err error) error {
+func listenError(m *member, port int, err error) error {
 	if runtime.GOOS == "darwin" && m.addr != netip.AddrFrom4([4]byte{127, 0, 0, 1}) {
 		return fmt.Errorf("%s cannot be bound (%w): this system has no loopback alias for it; add one: sudo ifconfig lo0 alias %s up",
 			m.addr, err, m.addr)
@@ -118,9 +118,9 @@ func (c *cluster) configPath() string { return filepath.Join(c.dir, "etcd.yaml")
 
 // boot runs all agents at the same time; each starts its etcd as soon as it is done.
 func (c *cluster) boot(ctx context.Context, change func(*agent.Config)) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	c.start = time.Now()
+	c.bootedAt = time.Now()
 	errs := make([]error, len(c.members))
 	var wg sync.WaitGroup
 	for i, m := range c.members {
@@ -157,7 +157,7 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	}
 	resolved := filepath.Join(m.dir, "etcd.yaml")
 	cfg := agent.Config{
-		Node: agent.Node{Etcd: conf, Timeout: patience, Log: zap.NewNop(), Discovery: peerset.Options{
+		Node: agent.Node{Etcd: conf, Timeout: stepTimeout, Log: zap.NewNop(), Discovery: peerset.Options{
 			Registry: discovery.Registry{"srv": srv.New}, Source: "srv://" + conf.DiscoverySRV, Size: len(c.members),
 			DNSServers: []netip.AddrPort{c.dns.Addr()},
 			SelfIP:     m.addr, // on separate machines this needs no flag
@@ -229,9 +229,9 @@ func (m *member) stop() {
 	m.etcd = nil
 }
 
-// resolveHere sends all lookups of this process to the demo's own DNS server, like resolv.conf
+// useDemoDNS sends all lookups of this process to the demo's own DNS server, like resolv.conf
 // on the members' machines.
-func (c *cluster) resolveHere() {
+func (c *cluster) useDemoDNS() {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, c.dns.Addr().String())
 	}}
@@ -240,10 +240,10 @@ func (c *cluster) resolveHere() {
 // The key that shows that the cluster works.
 const key, value = "how", "all at once"
 
-// prove writes a key through the first member, reads it through the last, and prints the
+// writeAndShow writes a key through the first member, reads it through the last, and prints the
 // member list.
-func (c *cluster) prove(ctx context.Context, out io.Writer) error {
-	err := c.ask(ctx, c.members[0], func(ctx context.Context, etcd *clientv3.Client) error {
+func (c *cluster) writeAndShow(ctx context.Context, out io.Writer) error {
+	err := c.withClient(ctx, c.members[0], func(ctx context.Context, etcd *clientv3.Client) error {
 		_, err := etcd.Put(ctx, key, value)
 		return err
 	})
@@ -256,7 +256,7 @@ func (c *cluster) prove(ctx context.Context, out io.Writer) error {
 // show reads the key through the last member and prints the member list.
 func (c *cluster) show(ctx context.Context, out io.Writer, origin string) error {
 	last := c.members[len(c.members)-1]
-	return c.ask(ctx, last, func(ctx context.Context, etcd *clientv3.Client) error {
+	return c.withClient(ctx, last, func(ctx context.Context, etcd *clientv3.Client) error {
 		got, err := etcd.Get(ctx, key)
 		if err != nil {
 			return err
@@ -277,9 +277,9 @@ func (c *cluster) show(ctx context.Context, out io.Writer, origin string) error 
 	})
 }
 
-// ask calls one member's client port.
-func (c *cluster) ask(ctx context.Context, m *member, calls func(context.Context, *clientv3.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// withClient calls one member's client port.
+func (c *cluster) withClient(ctx context.Context, m *member, calls func(context.Context, *clientv3.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{m.clientURL(c.clientPort)}, Logger: zap.NewNop()})
 	if err != nil {

@@ -14,7 +14,7 @@ const width = 48
 // timeline draws one bar for each step, from the first agent's start until the last etcd is
 // ready.
 func (c *cluster) timeline(out io.Writer) {
-	end := c.start
+	end := c.bootedAt
 	for _, m := range c.members {
 		for _, s := range m.spans {
 			if s.end.After(end) {
@@ -22,7 +22,7 @@ func (c *cluster) timeline(out io.Writer) {
 			}
 		}
 	}
-	total := end.Sub(c.start)
+	total := end.Sub(c.bootedAt)
 	fmt.Fprintf(out, "\nFrom nothing to %d ready members in %s:\n\n", len(c.members), total.Round(time.Millisecond))
 	for _, m := range c.members {
 		slices.SortStableFunc(m.spans, func(a, b span) int { return a.start.Compare(b.start) })
@@ -31,7 +31,7 @@ func (c *cluster) timeline(out io.Writer) {
 			if i == 0 {
 				name = m.name
 			}
-			fmt.Fprintf(out, "  %-8s |%s| %6s  %s\n", name, bar(s, c.start, total), s.end.Sub(s.start).Round(100*time.Microsecond), s.step)
+			fmt.Fprintf(out, "  %-8s |%s| %6s  %s\n", name, bar(s, c.bootedAt, total), s.end.Sub(s.start).Round(100*time.Microsecond), s.step)
 		}
 	}
 }

@@ -129,7 +129,7 @@ func (o *defragOptions) localDisk(etcd *etcdconf.Config) func() (defrag.Disk, er
 
 // compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
 func (a *app) compactsByHand(o *defragOptions) bool {
-	return o.compact && a.settings.Typed("compact")
+	return o.compact && a.settings.OnCommandLine("compact")
 }
 
 func (a *app) printDefrag(r *defrag.Result) error {

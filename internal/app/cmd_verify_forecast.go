@@ -22,8 +22,8 @@ import (
 // forecastFlags are the flags of init that decide what an empty disk does.
 func (o *verifyOptions) forecastFlags() []cli.Flag {
 	unused := []string{"restart-check", "etcd-version", "without"}
-	o.wrong = make(wrongValues)
-	flags := o.wrong.lenient(o.emptyDiskFlags())
+	o.parseErrors = make(flagErrors)
+	flags := o.parseErrors.lenient(o.emptyDiskFlags())
 	return slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(unused, f.Names()[0]) })
 }
 
@@ -38,14 +38,14 @@ func (a *app) verifyForecast(
 	start := o.startOptions
 	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion) // exec would ask etcd
 	// The shipped units set it to 0, and the host's files do not show that.
-	if a.settings.OnHost && !c.IsSet("timeout") {
+	if a.settings.UsesHostFiles && !c.IsSet("timeout") {
 		start.discovery.timeout = 0
 	}
 	cfg, err := a.initConfig(c, &start, etcd, nil)
 	if err != nil {
 		return nil, err
 	}
-	if cfg.MissedRestore != nil {
+	if cfg.MissedRestoreErr != nil {
 		exit.Message{
 			Msg:   "the forecast lacks the restore that " + filepath.Join(a.ConfigDir, settings.EnvFile) + " names",
 			Hints: []string{"if etcd's unit loads that file, set --restore-snapshot here, or run verify without etcd's settings"},
@@ -55,7 +55,7 @@ func (a *app) verifyForecast(
 	}
 	var seedingErr error
 	finder := peerset.Finder{Options: cfg.Discovery, Etcd: etcd, Log: a.log}
-	if a.settings.OnHost && finder.LacksSize() { // Only the unit may have it.
+	if a.settings.UsesHostFiles && finder.LacksSize() { // Only the unit may have it.
 		answer = peerset.Answer{Err: errors.New("this host's files do not have the unit's --size, so give it to verify")}
 	} else {
 		seedingErr = cfg.CheckSeeding(c.Context)
@@ -84,15 +84,15 @@ func hasMembersSettings(o *verifyOptions, etcd *etcdconf.Config, state *seed.Sta
 	return len(state.Members) == 1 && hosturl.Share(state.Members[0].PeerURLs, etcd.EffectiveSelf().PeerURLs)
 }
 
-// verified is the JSON output of verify: the fields of the state, and the forecast.
-type verified struct {
+// stateJSON is the JSON output of verify: the fields of the state, and the forecast.
+type stateJSON struct {
 	state    *seed.State
 	forecast *forecast.Forecast
 }
 
 // MarshalJSON appends the forecast to the state's object. A struct cannot embed the state, because that
 // has its own MarshalJSON.
-func (v verified) MarshalJSON() ([]byte, error) {
+func (v stateJSON) MarshalJSON() ([]byte, error) {
 	state, err := json.Marshal(v.state)
 	if err != nil || v.forecast == nil {
 		return state, err

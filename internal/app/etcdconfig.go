@@ -22,7 +22,7 @@ func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, erro
 	etcd, err := etcdconf.Read(file, flags, a.Environ)
 	if err != nil {
 		// An objection, such as quotes around the file's name, may explain the error.
-		return nil, cmp.Or(objections.Refusal(etcdconf.Misleading), err)
+		return nil, cmp.Or(objections.RefusalAtLeast(etcdconf.Misleading), err)
 	}
 	etcd.Objections = append(objections, etcd.Objections...)
 	a.dataDir = etcd.DataDir
@@ -36,12 +36,12 @@ func (a *app) strictEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return etcd, etcd.Objections.Refusal(etcdconf.Harmless)
+	return etcd, etcd.Objections.RefusalAtLeast(etcdconf.Harmless)
 }
 
-// etcdConfig is readEtcd for a command that works on this node's member and does not start it. A mistake
+// memberEtcdConfig is readEtcd for a command that works on this node's member and does not start it. A mistake
 // that etcd tolerates is a warning, unless it may be the reason why the data directory has no member.
-func (a *app) etcdConfig(c *cli.Context) (*etcdconf.Config, error) {
+func (a *app) memberEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 	etcd, err := a.readEtcd(c, nil)
 	if err != nil {
 		return nil, err

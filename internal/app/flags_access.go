@@ -59,8 +59,8 @@ func (o *accessOptions) flags(endpoints string) []cli.Flag {
 // endpoints returns the endpoints that were given.
 func (o *accessOptions) endpoints() []string { return withoutEmpty(o.urls.Value()) }
 
-// access is accessSettings with the password from its file.
-func (a *app) access(ctx context.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
+// readAccess is accessSettings with the password from its file.
+func (a *app) readAccess(ctx context.Context, etcd *etcdconf.Config) (etcdclient.Access, error) {
 	access, err := a.accessSettings(etcd)
 	if err == nil && access.PasswordFile != "" {
 		access.Password, err = readPassword(ctx, access.PasswordFile)

@@ -14,11 +14,11 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// wrongValues has, by the flag's name, the error of each lenient flag whose value cannot be parsed.
-type wrongValues map[string]error
+// flagErrors has, by the flag's name, the error of each lenient flag whose value cannot be parsed.
+type flagErrors map[string]error
 
 // err joins the errors. It is nil if all values are valid.
-func (w wrongValues) err() error {
+func (w flagErrors) err() error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(w)) {
 		errs = append(errs, w[name])
@@ -38,11 +38,11 @@ type lenientFlag struct {
 	documentedFlag
 	withoutVariable cli.Flag
 	expected        string // describes the valid values
-	wrong           wrongValues
+	parseErrors     flagErrors
 }
 
 // lenient returns the lenient form of each typed flag. The flags of a string accept any value already.
-func (w wrongValues) lenient(flags []cli.Flag) []cli.Flag {
+func (w flagErrors) lenient(flags []cli.Flag) []cli.Flag {
 	flags = slices.Clone(flags)
 	for i, f := range flags {
 		switch typed := f.(type) {
@@ -68,7 +68,7 @@ func (w wrongValues) lenient(flags []cli.Flag) []cli.Flag {
 func (f *lenientFlag) Apply(set *flag.FlagSet) error {
 	name := f.Names()[0]
 	if f.documentedFlag.Apply(set) != nil {
-		f.wrong[name] = fmt.Errorf("%s is not %s", f.GetEnvVars()[0], f.expected)
+		f.parseErrors[name] = fmt.Errorf("%s is not %s", f.GetEnvVars()[0], f.expected)
 		if err := f.withoutVariable.Apply(set); err != nil {
 			return err
 		}
@@ -90,13 +90,13 @@ type lenientValue struct {
 func (v lenientValue) Set(text string) error {
 	name := v.of.Names()[0]
 	before := v.Getter.String()
-	delete(v.of.wrong, name)
+	delete(v.of.parseErrors, name)
 	if v.Getter.Set(text) != nil {
 		var hint string
 		if _, isDuration := v.Get().(time.Duration); isDuration && text != "" && strings.Trim(text, "0123456789") == "" {
 			hint = fmt.Sprintf("did you mean --%s=%ss?", name, text)
 		}
-		v.of.wrong[name] = exit.UsageWithHints(fmt.Sprintf("--%s %q is not %s", name, text, v.of.expected), hint)
+		v.of.parseErrors[name] = exit.UsageWithHints(fmt.Sprintf("--%s %q is not %s", name, text, v.of.expected), hint)
 		return v.Getter.Set(before) // A failed Set leaves zero, and a --replace-after of 0 is a real setting.
 	}
 	return nil

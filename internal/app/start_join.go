@@ -47,7 +47,7 @@ func (a *app) prepareJoin(cfg *agent.Config) func(context.Context) error {
 			return timeErr
 		}
 		if !known {
-			read, err := a.access(ctx, etcd)
+			read, err := a.readAccess(ctx, etcd)
 			if err != nil {
 				return exit.Usage(err)
 			}

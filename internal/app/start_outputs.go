@@ -26,9 +26,9 @@ func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
 	}
 }
 
-// outputsApart refuses to write two outputs to one file, or to overwrite the static
+// checkOutputPaths refuses to write two outputs to one file, or to overwrite the static
 // configuration or the snapshot.
-func (o *startOptions) outputsApart(configFile string) error {
+func (o *startOptions) checkOutputPaths(configFile string) error {
 	type place struct{ flag, path string }
 	snapshots := []place{{"--restore-snapshot", o.restore.snapshot}, {"--restore-in-place-snapshot", o.inPlace.snapshot}}
 	places := append([]place{{"--config-file", configFile}}, snapshots...)

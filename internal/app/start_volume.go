@@ -48,8 +48,8 @@ func (o *volumeOptions) readMarker() (string, error) {
 	return o.marker, nil
 }
 
-// check checks both flags, and returns the owner.
-func (o *volumeOptions) check() (*seed.Owner, error) {
+// checkAndReadOwner checks both flags, and returns the owner.
+func (o *volumeOptions) checkAndReadOwner() (*seed.Owner, error) {
 	owner, ownerErr := o.readOwner()
 	_, markerErr := o.readMarker()
 	return owner, errors.Join(ownerErr, markerErr)

@@ -91,8 +91,8 @@ type suite struct {
 	info  *plugins.Info
 	peers []plugins.Peer // the first successful answer to discover
 
-	mu   sync.Mutex
-	left []string // files that the plugin left in its working directories
+	mu        sync.Mutex
+	leftFiles []string // files that the plugin left in its working directories
 }
 
 // action runs a check and returns what was seen.
@@ -155,21 +155,21 @@ func (s *suite) checks() []check {
 		{"discover-ignores-unknown-fields", "3.1", s.afterPeers(s.discoverUnknownFields)},
 		{"discover-same-on-every-node", "3.5", s.afterPeers(s.sameEverywhere)},
 		{"discover-in-parallel", "2.10", s.afterPeers(s.parallel)},
-		{"discover-invents-nobody", "4.1", s.afterPeers(s.invents)},
+		{"discover-invents-nobody", "4.1", s.afterPeers(s.inventsNobody)},
 		{"working-directory", "2.6", s.workDir},
 	}
 }
 
-// ask calls the plugin once with raw on its stdin.
-func (s *suite) ask(ctx context.Context, raw []byte) (pluginexec.Result, error) {
+// callRaw calls the plugin once with raw on its stdin.
+func (s *suite) callRaw(ctx context.Context, raw []byte) (pluginexec.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	res, err := pluginexec.Do(ctx, pluginexec.Call{Path: s.path, Env: s.Env, Request: raw})
 	s.mu.Lock()
-	s.left = append(s.left, res.Left...)
+	s.leftFiles = append(s.leftFiles, res.LeftFiles...)
 	s.mu.Unlock()
 	if err != nil {
-		return res, fmt.Errorf("the plugin %w%s", err, res.Said())
+		return res, fmt.Errorf("the plugin %w%s", err, res.StderrSuffix())
 	}
 	return res, nil
 }
@@ -180,19 +180,19 @@ func (s *suite) call(ctx context.Context, req plugins.Request, extra map[string]
 	if err != nil {
 		return plugins.Response{}, err
 	}
-	res, err := s.ask(ctx, raw)
+	res, err := s.callRaw(ctx, raw)
 	if err != nil {
 		return plugins.Response{}, err
 	}
 	resp, err := plugins.ReadResponse(req, res.Stdout, res.Status)
 	if err != nil {
-		return resp, fmt.Errorf("the plugin %w%s", err, res.Said())
+		return resp, fmt.Errorf("the plugin %w%s", err, res.StderrSuffix())
 	}
 	return resp, nil
 }
 
-// answer is call for a request that must succeed. what names the request in the error.
-func (s *suite) answer(ctx context.Context, what string, req plugins.Request, extra map[string]any) (plugins.Response, error) {
+// callOK is call for a request that must succeed. what names the request in the error.
+func (s *suite) callOK(ctx context.Context, what string, req plugins.Request, extra map[string]any) (plugins.Response, error) {
 	resp, err := s.call(ctx, req, extra)
 	if err == nil && resp.Error != nil {
 		err = fmt.Errorf("%s was answered with an error (%s): %s", what, resp.Error.Code, resp.Error.Message)

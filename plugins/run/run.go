@@ -64,7 +64,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // error. An error is an *Error, or the context's error if the caller canceled the call.
 func Do(ctx context.Context, c Call) (Result, error) {
 	r, err := pluginexec.Do(ctx, pluginexec.Call{Path: c.Path, Env: c.Env, Request: c.Request, Stderr: c.Stderr})
-	return Result{Stdout: r.Stdout, Status: r.Status, LastLine: r.LastLine, Took: r.Took, Left: r.Left}, convert(err)
+	return Result{Stdout: r.Stdout, Status: r.Status, LastLine: r.LastLine, Took: r.Took, Left: r.LeftFiles}, convert(err)
 }
 
 // Check returns an *Error with the reason NotStarted unless the file may be run as a plugin. It

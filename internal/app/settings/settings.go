@@ -92,8 +92,8 @@ type Resolved struct {
 	Environ []string
 	// FromHost lists what the parser and the process's environment still lack, in the order to apply it.
 	FromHost []HostValue
-	// OnHost means that the caller gave no configuration, so that the host's is used.
-	OnHost bool
+	// UsesHostFiles means that the caller gave no configuration, so that the host's is used.
+	UsesHostFiles bool
 	// FromManifest means that etcd's settings are those of a static pod.
 	FromManifest bool
 	// Location is the only argument of a snapshot command, or else the location of the host's service. It
@@ -159,20 +159,20 @@ func (r *Resolved) Log(log *zap.Logger) {
 	}
 }
 
-// Typed reports whether a flag is on the command line, and does not come from a variable that may be
+// OnCommandLine reports whether a flag is on the command line, and does not come from a variable that may be
 // set for all nodes.
-func (r *Resolved) Typed(name string) bool { return slices.Contains(r.typed, name) }
+func (r *Resolved) OnCommandLine(name string) bool { return slices.Contains(r.typed, name) }
 
 // Get returns the value of a flag, or else of its ETCDINIT_* or ETCDCTL_* variable. The variables also
 // count if the command lacks the flag.
 func (r *Resolved) Get(name string) Setting {
 	ours := Prefix + flagname.ToVariable(name)
 	theirs := etcdctlPrefix + flagname.ToVariable(name)
-	value := r.value(name)
+	value := r.flagValue(name)
 	// Typed misses the flags behind a value "--". Without a variable, a given value can only be the flag's.
 	onlyFlag := r.flag(name).Given && r.getenv(ours) == "" && r.getenv(theirs) == ""
 	switch {
-	case value != "" && (r.Typed(name) || onlyFlag):
+	case value != "" && (r.OnCommandLine(name) || onlyFlag):
 		return Setting{Value: value, Origin: FromFlag}
 	case r.getenv(ours) != "":
 		return Setting{Value: cmp.Or(value, r.getenv(ours)), Origin: FromVariable, File: r.FileOf(ours)}
@@ -222,8 +222,8 @@ func (r *Resolved) flag(name string) Flag {
 
 func (r *Resolved) hasFlag(name string) bool { return r.flag(name).Name != "" }
 
-// value returns a flag's values that are not empty, separated by commas.
-func (r *Resolved) value(name string) string {
+// flagValue returns a flag's values that are not empty, separated by commas.
+func (r *Resolved) flagValue(name string) string {
 	values := slices.DeleteFunc(slices.Clone(r.flag(name).Values), func(value string) bool { return value == "" })
 	return strings.Join(values, ",")
 }

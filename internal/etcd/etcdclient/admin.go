@@ -26,7 +26,7 @@ func (c *Client) MoveLeader(ctx context.Context, leader Member, to types.ID) err
 		return err
 	}
 	var m clientv3.Maintenance
-	if m, err = c.only(ctx, endpoint); err == nil {
+	if m, err = c.maintenanceAt(ctx, endpoint); err == nil {
 		_, err = m.MoveLeader(ctx, uint64(to))
 	}
 	return failure("move the leadership from "+endpoint+" to member "+to.String(), err)

@@ -66,7 +66,7 @@ func (a Access) PeerList(ctx context.Context, peerURL string) (List, error) {
 	}
 	resp, err := a.peerRoundTrip(req)
 	if err != nil {
-		return List{}, temporary(what, err)
+		return List{}, retryableFailure(what, err)
 	}
 	defer resp.Body.Close()
 	var members []struct {

@@ -30,7 +30,7 @@ func (c *Client) Login(ctx context.Context, user, password string) (enabled bool
 	case rpctypes.ErrorDesc(err) == noPasswordUser:
 		err = ErrWrongPassword
 	}
-	return false, explained(ctx, c.at("log in as "+user), err, c.endpoints, c.access)
+	return false, diagnosedFailure(ctx, c.atEndpoints("log in as "+user), err, c.endpoints, c.access)
 }
 
 // noPasswordUser is etcd's error for a user that logs in only by certificate. rpctypes lacks it.
@@ -44,7 +44,7 @@ func (c *Client) AddRoot(ctx context.Context, password string) (created bool, _ 
 	if errors.Is(err, rpctypes.ErrUserAlreadyExist) {
 		return false, nil
 	}
-	return err == nil, failure(c.at("add the user root"), err)
+	return err == nil, failure(c.atEndpoints("add the user root"), err)
 }
 
 // EnableAuth gives the user root its role and turns authentication on. It may be repeated after a failure.
@@ -52,20 +52,20 @@ func (c *Client) EnableAuth(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTime)
 	defer cancel()
 	if _, err := c.v3.RoleAdd(ctx, Root); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
-		return failure(c.at("add the role root"), err)
+		return failure(c.atEndpoints("add the role root"), err)
 	}
 	if _, err := c.v3.UserGrantRole(ctx, Root, Root); err != nil {
-		return failure(c.at("grant the role root"), err)
+		return failure(c.atEndpoints("grant the role root"), err)
 	}
 	_, err := c.v3.AuthEnable(ctx)
-	return failure(c.at("enable authentication"), err)
+	return failure(c.atEndpoints("enable authentication"), err)
 }
 
 // AnySnapshot is Snapshot from whichever endpoint answers.
 func (c *Client) AnySnapshot(ctx context.Context) (io.ReadCloser, error) {
 	resp, err := c.v3.SnapshotWithVersion(ctx)
 	if err != nil {
-		return nil, failure(c.at("read the database"), err)
+		return nil, failure(c.atEndpoints("read the database"), err)
 	}
 	return resp.Snapshot, nil
 }

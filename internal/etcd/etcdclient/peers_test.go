@@ -25,7 +25,7 @@ etcd_network_peer_received_bytes_total{From="fd422379fda50e48"} 540
 etcd_server_id{server_id="8e9e05c52164694d"} 1
 ` + head)
 	want := map[types.ID]Contact{
-		0x8e9e05c52164694d: {Self: true}, 0x91bc3c398fb3c146: {Connected: true, Received: 10386000}, 0xfd422379fda50e48: {Received: 540},
+		0x8e9e05c52164694d: {IsReporter: true}, 0x91bc3c398fb3c146: {Connected: true, Received: 10386000}, 0xfd422379fda50e48: {Received: 540},
 	}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v, %v; want %v", got, err, want)

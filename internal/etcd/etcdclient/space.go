@@ -15,7 +15,7 @@ import (
 // connectionTo returns a connection that leads to this very member.
 func (c *Client) connectionTo(ctx context.Context, m Member) (*grpc.ClientConn, error) {
 	endpoint, _, err := c.reach(ctx, m)
-	return c.single[endpoint], err
+	return c.endpointConns[endpoint], err
 }
 
 // Defragment rewrites a member's database without its free pages. It has no time limit. The member

@@ -64,9 +64,9 @@ type Config struct {
 	doc      []byte             // the configuration file as it was read
 	settings map[string]setting // by flag name: every etcd setting that was given
 	release  release            // that of the etcd that will run, once CheckVersion has been called
-	// emptyBoolean is the objection to a boolean flag with an empty value, or nil.
-	emptyBoolean error
-	nameless     error // the objection that neither a name nor a data-dir is given, or nil
+	// emptyBooleanErr is the objection to a boolean flag with an empty value, or nil.
+	emptyBooleanErr error
+	namelessErr     error // the objection that neither a name nor a data-dir is given, or nil
 }
 
 // Handoff has the settings that etcd still needs when its directory is seeded. They come from
@@ -136,12 +136,12 @@ func (c *Config) place(flag string) string {
 	if s, ok := c.settings[flag]; ok {
 		return s.place
 	}
-	return c.called(flag)
+	return c.settingName(flag)
 }
 
-// called is the name by which a setting can be set: the file's key if there is a file, because
+// settingName is the name by which a setting can be set: the file's key if there is a file, because
 // then etcd ignores flags and variables.
-func (c *Config) called(flag string) string {
+func (c *Config) settingName(flag string) string {
 	if k, ok := allKeys()[flag]; ok && c.File != "" && k.path != "-" {
 		return k.yamlPath()
 	}

@@ -169,19 +169,19 @@ func contradiction(f Flag, value string) error {
 		return withHint(invalidf("%s%s cannot be used with etcdinit", where, f.Name), "remove it", fmt.Sprintf("the value is %q", f.Value),
 			"with this flag, an etcd that does not find its seeded directory would start its own cluster")
 	case f.Name == "force-new-cluster":
-		return refused(f.Name, setting{f.Value, originFlag, where + f.Name})
+		return refusedSettingError(f.Name, setting{f.Value, originFlag, where + f.Name})
 	default:
 		return withHint(invalidf("%s%s does not match this member", where, f.Name), "remove it, etcdinit sets it",
 			fmt.Sprintf("the flag is %q", f.Value), fmt.Sprintf("this member is %q", value))
 	}
 }
 
-// Exec is the command line and the environment for etcd. resolved is the path that Resolved
+// ArgsAndEnviron is the command line and the environment for etcd. resolved is the path that Resolved
 // was written to; it is needed if etcd has a configuration file, here or in its own command
 // line or environment.
-func (c *Config) Exec(h Handoff, args, environ []string, resolved string) (argv, env []string, err error) {
+func (c *Config) ArgsAndEnviron(h Handoff, args, environ []string, resolved string) (argv, env []string, err error) {
 	named, _, _ := ExecFlags(args) // etcd itself reports a word that it cannot parse
-	named = cmp.Or(named, lookup(environ)["ETCD_CONFIG_FILE"])
+	named = cmp.Or(named, environMap(environ)["ETCD_CONFIG_FILE"])
 	switch {
 	case named != "" && named != c.File:
 		return nil, nil, withHint(invalidf("etcd would read another configuration file than etcdinit"),

@@ -30,7 +30,7 @@ func (c *Config) CheckFiles(user int) error {
 		used   bool
 	}{
 		{c.PeerTLS, "peer-", c.PeerTLS.CertFile != ""},
-		{c.ClientTLS, "", c.ClientTLS.CertFile != "" && slices.ContainsFunc(c.ListenClientURLs, secure)},
+		{c.ClientTLS, "", c.ClientTLS.CertFile != "" && slices.ContainsFunc(c.ListenClientURLs, isHTTPS)},
 	} {
 		if !side.used {
 			continue

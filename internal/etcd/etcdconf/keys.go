@@ -38,13 +38,13 @@ type key struct {
 	// choices are the allowed texts; without any, every text is allowed.
 	choices []string
 	path    string // "" if the file uses the flag's name, "-" if the file does not have it
-	// since and until are the first and the last minor of 3.x whose configuration file has it.
-	since, until int
+	// fileSince and until are the first and the last minor of 3.x whose configuration file has it.
+	fileSince, fileUntil int
 	// flagSince and flagUntil are the first and the last minor that has the flag.
 	flagSince, flagUntil int
-	// value returns its field of Config: *string, *bool, *int or *[]string. It is set only for the
+	// field returns its field of Config: *string, *bool, *int or *[]string. It is set only for the
 	// settings that matter before etcd's first start.
-	value func(*Config) any
+	field func(*Config) any
 }
 
 // yamlPath is its place in the file; "outer.inner" in a section.
@@ -76,7 +76,7 @@ var allKeys = sync.OnceValue(parseKeys) //nolint:gochecknoglobals // a table tha
 var fileKeys = sync.OnceValue(func() map[string]key { //nolint:gochecknoglobals // a table that never changes
 	known := make(map[string]key, len(allKeys()))
 	for _, k := range allKeys() {
-		if k.path != "-" && k.since > 0 {
+		if k.path != "-" && k.fileSince > 0 {
 			known[k.yamlPath()] = k
 		}
 	}
@@ -96,8 +96,8 @@ func parseKeys() map[string]key {
 			k.choices = strings.Split(words[1], "|")
 		}
 		k.flagSince, k.flagUntil = minorRange(words[2])
-		k.since, k.until = minorRange(words[3])
-		if k.since == 0 {
+		k.fileSince, k.fileUntil = minorRange(words[3])
+		if k.fileSince == 0 {
 			k.path = "-"
 		}
 		if len(words) > 4 {
@@ -111,7 +111,7 @@ func parseKeys() map[string]key {
 	}
 	for _, u := range used() {
 		k := all[u.flag]
-		k.value = u.value
+		k.field = u.value
 		all[u.flag] = k
 	}
 	for _, flag := range []string{"discovery-endpoints", "discovery-token"} {
@@ -128,8 +128,8 @@ func minorRange(word string) (first, last int) {
 	return etcdversion.Parse(from).Minor(), etcdversion.Parse(to).Minor()
 }
 
-// ownKeys are the settings that matter before etcd's first start, in the order of the help.
-func ownKeys() []key {
+// fieldKeys are the settings that matter before etcd's first start, in the order of the help.
+func fieldKeys() []key {
 	all := allKeys()
 	var keys []key
 	for _, u := range used() {
@@ -145,7 +145,7 @@ func refusedKeys() []key {
 }
 
 // readKeys are the settings that etcdinit reads.
-func readKeys() []key { return append(ownKeys(), refusedKeys()...) }
+func readKeys() []key { return append(fieldKeys(), refusedKeys()...) }
 
 // variable is the environment variable of a flag.
 func variable(flag string) string {
@@ -228,15 +228,15 @@ func (c *Config) Given() []Flag {
 	}
 	var flags []Flag
 	for _, name := range sortedKeys(c.settings) {
-		if value := c.settings[name].value; value != "" && allKeys()[name].value != nil { // the others do not matter here
+		if value := c.settings[name].value; value != "" && allKeys()[name].field != nil { // the others do not matter here
 			flags = append(flags, Flag{name, value})
 		}
 	}
 	return flags
 }
 
-// fallback is etcd's default for a key that is not in the file.
-func (k key) fallback() string {
+// etcdDefault is etcd's default for a key that is not in the file.
+func (k key) etcdDefault() string {
 	if k.kind == boolean {
 		return "false"
 	}
@@ -377,7 +377,7 @@ func (k key) severityOf(value string) Severity {
 
 // set stores a canonical value in its field of Config.
 func (k key) set(c *Config, value string) {
-	switch v := k.value(c).(type) {
+	switch v := k.field(c).(type) {
 	case *string:
 		*v = value
 	case *bool:

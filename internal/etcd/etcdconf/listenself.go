@@ -22,9 +22,9 @@ func (c *Config) listenClientHTTPURLs() []string {
 	return strings.FieldsFunc(c.settings["listen-client-http-urls"].value, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// Narrow gives a handoff the listen URLs with addr in place of each wildcard. URLs without a wildcard are
+// NarrowListenURLs gives a handoff the listen URLs with addr in place of each wildcard. URLs without a wildcard are
 // passed on, too, because they may come from the environment file that this handoff replaces.
-func (c *Config) Narrow(h *Handoff, addr netip.Addr) {
+func (c *Config) NarrowListenURLs(h *Handoff, addr netip.Addr) {
 	h.ListenPeerURLs = ListenSelf(c.ListenPeerURLs, addr)
 	h.ListenClientURLs = ListenSelf(c.ListenClientURLs, addr)
 	h.ListenClientHTTPURLs = ListenSelf(c.listenClientHTTPURLs(), addr)
@@ -45,8 +45,8 @@ func (c *Config) ListenSelfIgnored(cause, fix string) *exit.Error {
 	return e
 }
 
-// Unchangeable returns why the configuration file cannot take a handoff, or nil if it can.
-func (c *Config) Unchangeable(h Handoff) error {
+// CheckFileChangeable returns why the configuration file cannot take a handoff, or nil if it can.
+func (c *Config) CheckFileChangeable(h Handoff) error {
 	if !bytes.ContainsAny(c.doc, "&<") { // there is no anchor and no merge key
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 // ETCD_CONFIG_FILE names, otherwise from the flags and ETCD_* variables. It fails only if that file
 // cannot be read, or with a *SyntaxError. Every other mistake is in the result's Objections.
 func Read(file string, flags []Flag, environ []string) (*Config, error) {
-	env := lookup(environ)
+	env := environMap(environ)
 	c := &Config{File: cmp.Or(file, env["ETCD_CONFIG_FILE"]), settings: map[string]setting{}}
 	given := c.givenSettings(flags, env)
 	if c.File == "" {
@@ -49,15 +49,15 @@ func Load(file string, flags []Flag, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Objections.Refusal(Harmless); err != nil {
+	if err := c.Objections.RefusalAtLeast(Harmless); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// lookup is the environment as a map. If a name occurs twice, the first one counts, as in
+// environMap is the environment as a map. If a name occurs twice, the first one counts, as in
 // os.Getenv.
-func lookup(environ []string) map[string]string {
+func environMap(environ []string) map[string]string {
 	env := make(map[string]string, len(environ))
 	for _, kv := range environ {
 		name, value, ok := strings.Cut(kv, "=")
@@ -81,8 +81,8 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 		}
 		s := setting{f.Value, originFlag, "flag --" + f.Name}
 		if k.kind == boolean && f.Value == "" {
-			c.emptyBoolean = withHint(invalid(s.place, k.checkValue("")), "write =true or =false, or remove the flag")
-			c.Objections.Add(Fatal, c.emptyBoolean)
+			c.emptyBooleanErr = withHint(invalid(s.place, k.checkValue("")), "write =true or =false, or remove the flag")
+			c.Objections.Add(Fatal, c.emptyBooleanErr)
 			continue
 		}
 		if earlier := given[f.Name]; len(earlier) > 0 {
@@ -112,7 +112,7 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
 			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
 				cause := invalidf("variable %s: etcd 3 does not know it and ignores it", name)
-				c.Objections.AddLost(right, withHint(cause, "its name is "+variable(right)+" now"))
+				c.Objections.AddLostSetting(right, withHint(cause, "its name is "+variable(right)+" now"))
 			}
 			continue
 		}
@@ -121,7 +121,7 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		}
 		if right := suggest.Closest(flag, names); right != "" && env[variable(right)] == "" {
 			cause := invalidf("variable %s: etcd does not know it and ignores it", name)
-			c.Objections.AddLost(right, withHint(cause, "did you mean "+variable(right)+"?"))
+			c.Objections.AddLostSetting(right, withHint(cause, "did you mean "+variable(right)+"?"))
 		}
 	}
 }
@@ -133,14 +133,14 @@ func (c *Config) fromSettings(given map[string][]setting) {
 		c.settings[name] = s
 		k := allKeys()[name]
 		switch err := k.checkValue(s.value); {
-		case err == nil, k.value != nil && s.value != "": // Such a value is checked when it is read below.
-		case k.everywhere(), s.origin == originFlag: // A release that lacks the flag exits, too.
+		case err == nil, k.field != nil && s.value != "": // Such a value is checked when it is read below.
+		case k.everyMinorHasKey(), s.origin == originFlag: // A release that lacks the flag exits, too.
 			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
-		case k.since > 0:
+		case k.fileSince > 0:
 			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusedBy())
 		}
 	}
-	for _, k := range ownKeys() {
+	for _, k := range fieldKeys() {
 		s, ok := c.settings[k.flag]
 		if !ok {
 			continue
@@ -176,12 +176,12 @@ func (c *Config) fromFile() error {
 			continue
 		}
 		c.settings[k.flag] = setting{value, originFile, d.place(k.yamlPath())}
-		if k.value != nil {
+		if k.field != nil {
 			_ = k.read(c, value) // checkKeys has objected to a wrong value
 		}
 	}
 	for path, k := range fileKeys() {
-		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.value == nil { // perhaps by a merge, <<: *x
+		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.field == nil { // perhaps by a merge, <<: *x
 			c.settings[k.flag] = setting{d.value(k), originFile, d.place(path)}
 		}
 	}
@@ -201,12 +201,12 @@ func (c *Config) checkIgnored(given map[string][]setting) {
 			}
 			switch { // Debian's unit always sets these two
 			case g.origin == originVariable && k.flag == "name":
-				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
+				c.Objections.add(Objection{Severity: Harmless, Err: err, LosesSetting: true})
 			case g.origin == originVariable && k.flag == "data-dir":
-				c.Objections.add(Objection{Severity: Harmless, Err: err, Lost: true})
+				c.Objections.add(Objection{Severity: Harmless, Err: err, LosesSetting: true})
 				c.IgnoredDataDir = g.value
 			default:
-				c.Objections.AddLost(k.flag, err)
+				c.Objections.AddLostSetting(k.flag, err)
 			}
 		}
 	}
@@ -222,7 +222,7 @@ func (c *Config) compare(k key, ignored setting) error {
 	s, inFile := c.settings[k.flag]
 	if !inFile || (s.value == "" && k.flag != "initial-cluster-token") {
 		switch {
-		case want == k.fallback() || want == "":
+		case want == k.etcdDefault() || want == "":
 			return nil
 		case k.path == "-":
 			return withHint(ignoredByFile(ignored), "remove it, or configure etcd without a file", c.File+" can have no key for it")

@@ -27,8 +27,8 @@ const (
 type Objection struct {
 	Severity Severity
 	Err      error // an *exit.Error with status 20
-	// Lost is true if the mistake keeps a setting from taking effect.
-	Lost bool
+	// LosesSetting is true if the mistake keeps a setting from taking effect.
+	LosesSetting bool
 	// setting is the flag name of the lost setting, or "" if it is unknown.
 	setting string
 	// text is that of Err. It is slow to make, and each later objection is compared with it.
@@ -57,11 +57,11 @@ func (o *Objections) Add(severity Severity, err error) {
 	o.add(Objection{Severity: severity, Err: err})
 }
 
-// AddLost is Add for a mistake that keeps a setting from taking effect. The setting is given as a flag
+// AddLostSetting is Add for a mistake that keeps a setting from taking effect. The setting is given as a flag
 // name, a top-level key or a variable.
-func (o *Objections) AddLost(setting string, err error) {
+func (o *Objections) AddLostSetting(setting string, err error) {
 	flag := dashed(strings.TrimPrefix(setting, "ETCD_"))
-	o.add(Objection{Severity: severityIfLost(flag), Err: err, Lost: true, setting: flag})
+	o.add(Objection{Severity: severityIfLost(flag), Err: err, LosesSetting: true, setting: flag})
 }
 
 func (o *Objections) add(objection Objection) {
@@ -75,8 +75,8 @@ func (o *Objections) add(objection Objection) {
 	}
 }
 
-// Refusal returns the error of the first objection that has at least the given severity, or nil.
-func (o Objections) Refusal(least Severity) error {
+// RefusalAtLeast returns the error of the first objection that has at least the given severity, or nil.
+func (o Objections) RefusalAtLeast(least Severity) error {
 	for _, objection := range o {
 		if objection.Severity >= least {
 			return objection.Err

@@ -15,7 +15,7 @@ func TestLosesOwnSettingIgnoresTheMessage(t *testing.T) {
 		{"data-dir", "ETCDINIT_", false},
 	} {
 		var objections Objections
-		objections.AddLost(tt.setting, errors.New(tt.message))
+		objections.AddLostSetting(tt.setting, errors.New(tt.message))
 		if got := objections[0].LosesOwnSetting(); got != tt.want {
 			t.Errorf("%s: got %t", tt.setting, got)
 		}

@@ -28,7 +28,7 @@ func (d *document) checkKeys() {
 		case parent(path) == "" && !d.anchored[path], outer.kind == section && outer.flag == "":
 			if s := d.stray(known, path); s.cause != "" {
 				cause := invalidf("%s: %s", d.place(path), s.cause)
-				d.objections.AddLost(s.meant, withHint(cause, cmp.Or(s.hint, "remove the key")))
+				d.objections.AddLostSetting(s.meant, withHint(cause, cmp.Or(s.hint, "remove the key")))
 			}
 		}
 	}

@@ -28,23 +28,23 @@ func (d *document) checkValue(k key, path string) {
 	}
 	msg = d.place(path) + ": " + msg
 	oneText := k.kind == list && bytes.HasPrefix(raw, []byte(`"`)) // etcd 3.4 ignores allowed-cn, whatever its value is
-	if k.everywhere() || (k.value != nil && !oneText) {
+	if k.everyMinorHasKey() || (k.field != nil && !oneText) {
 		d.objections.Add(severity, invalidf("%s", msg))
 		return
 	}
 	d.warnings = append(d.warnings, msg+k.refusedBy())
 }
 
-// everywhere reports whether each minor has the key.
-func (k key) everywhere() bool {
-	return k.since == etcdversion.OldestMinor && k.until == etcdversion.NewestMinor
+// everyMinorHasKey reports whether each minor has the key.
+func (k key) everyMinorHasKey() bool {
+	return k.fileSince == etcdversion.OldestMinor && k.fileUntil == etcdversion.NewestMinor
 }
 
 // refusedBy names the minors that have the key.
 func (k key) refusedBy() string {
-	minors := fmt.Sprintf("etcd 3.%d does", k.since)
-	if k.since != k.until {
-		minors = fmt.Sprintf("etcd 3.%d to 3.%d do", k.since, k.until)
+	minors := fmt.Sprintf("etcd 3.%d does", k.fileSince)
+	if k.fileSince != k.fileUntil {
+		minors = fmt.Sprintf("etcd 3.%d to 3.%d do", k.fileSince, k.fileUntil)
 	}
 	return " (" + minors + " not start with it; the others do not know the key)"
 }

@@ -11,8 +11,8 @@ func tablePatches() map[int]int { return map[int]int{4: 23, 5: 37, 6: 18, 7: 5, 
 // isTLSVersion reports whether a flag limits the versions of TLS.
 func isTLSVersion(flag string) bool { return flag == "tls-min-version" || flag == "tls-max-version" }
 
-// has reports whether the table lists a flag for the release's minor.
-func (r release) has(k key) bool {
+// hasFlag reports whether the table lists a flag for the release's minor.
+func (r release) hasFlag(k key) bool {
 	if isTLSVersion(k.flag) && r.LacksTLSVersionFlags() {
 		return false
 	}
@@ -20,7 +20,7 @@ func (r release) has(k key) bool {
 }
 
 // lacks reports whether the release is known not to have a flag.
-func (r release) lacks(k key) bool { return r.Supported() && !r.has(k) && !r.mayHaveBackport(k) }
+func (r release) lacks(k key) bool { return r.Supported() && !r.hasFlag(k) && !r.mayHaveBackport(k) }
 
 // mayHaveBackport reports whether a flag is one of the next minor, and the release is newer than the one
 // from which the table was made. Only the oldest minor's table is far behind its last release.

@@ -12,7 +12,7 @@ func TestTableHasEveryMinor(t *testing.T) {
 			t.Errorf("tablePatches lacks 3.%d", minor)
 		}
 	}
-	if k := allKeys()["data-dir"]; !k.everywhere() || k.flagUntil != etcdversion.NewestMinor {
-		t.Errorf("keys.txt has the flag data-dir until 3.%d and the key until 3.%d, want 3.%d", k.flagUntil, k.until, etcdversion.NewestMinor)
+	if k := allKeys()["data-dir"]; !k.everyMinorHasKey() || k.flagUntil != etcdversion.NewestMinor {
+		t.Errorf("keys.txt has the flag data-dir until 3.%d and the key until 3.%d, want 3.%d", k.flagUntil, k.fileUntil, etcdversion.NewestMinor)
 	}
 }

@@ -28,7 +28,7 @@ func TestIPv4InBrackets(t *testing.T) {
 	} {
 		c, _, err := load(t, "", []Flag{{"data-dir", "/d"}, {flag, value}})
 		if err == nil {
-			err = c.Objections.Refusal(Harmless)
+			err = c.Objections.RefusalAtLeast(Harmless)
 		}
 		if err == nil || !strings.Contains(strings.Join(exit.Describe(err).Hints, "\n"), "remove the brackets: http://192.0.2.1:2379") {
 			t.Errorf("%s: got %v", flag, err)

@@ -69,7 +69,7 @@ func (i Invocation) withList(configured, list string) Invocation {
 		}
 	}
 	i.Environ = replaced(i.Environ, "ETCD_INITIAL_CLUSTER="+configured, "ETCD_INITIAL_CLUSTER="+list)
-	i.Then.Flags = replaced(i.Then.Flags, etcdconf.Flag{Name: name, Value: configured}, etcdconf.Flag{Name: name, Value: list})
+	i.EtcdStart.Flags = replaced(i.EtcdStart.Flags, etcdconf.Flag{Name: name, Value: configured}, etcdconf.Flag{Name: name, Value: list})
 	return i
 }
 

@@ -17,16 +17,16 @@ func TestWithList(t *testing.T) {
 		run  Invocation
 		want string
 	}{
-		{"etcdinit exec -- etcd --initial-cluster=" + old, Invocation{Then: exec}, "etcdinit exec -- etcd '--initial-cluster=" + list + "' &"},
-		{"etcdinit exec -- etcd -initial-cluster " + old, Invocation{Then: exec}, "etcdinit exec -- etcd -initial-cluster '" + list + "' &"},
+		{"etcdinit exec -- etcd --initial-cluster=" + old, Invocation{EtcdStart: exec}, "etcdinit exec -- etcd '--initial-cluster=" + list + "' &"},
+		{"etcdinit exec -- etcd -initial-cluster " + old, Invocation{EtcdStart: exec}, "etcdinit exec -- etcd -initial-cluster '" + list + "' &"},
 		{"etcdinit init --initial-cluster " + old, Invocation{}, "etcdinit init --initial-cluster '" + list + "'"},
 		{"etcdinit init", Invocation{Environ: []string{"ETCD_INITIAL_CLUSTER=" + old}}, "env ETCD_INITIAL_CLUSTER='" + list + "' etcdinit init"},
 		{
 			"etcdinit init --initial-cluster " + old,
-			Invocation{Then: EtcdStart{EnvFile: "/env", Flags: []etcdconf.Flag{{Name: "initial-cluster", Value: old}}}},
+			Invocation{EtcdStart: EtcdStart{EnvFile: "/env", Flags: []etcdconf.Flag{{Name: "initial-cluster", Value: old}}}},
 			"etcdinit init --initial-cluster '" + list + "'\nenv ETCD_INITIAL_CLUSTER='" + list + "' sh -c 'set -a; . /env; exec etcd' &",
 		},
-		{"etcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml", Invocation{Then: exec}, ""},
+		{"etcdinit exec -- etcd --config-file /etc/etcd/etcd.yaml", Invocation{EtcdStart: exec}, ""},
 		{"etcdinit init --initial-cluster-token " + old, Invocation{}, ""},
 		{"etcdinit init --initial-cluster " + old, Invocation{Unit: "etcd"}, ""},
 		{"etcdinit init --initial-cluster " + old, Invocation{Container: true}, ""},

@@ -77,8 +77,8 @@ func FormOf(ctx context.Context, path string) Form {
 	return formOf(path, data)
 }
 
-// PrefixValues returns the values that the prefix has for a flag, in their order.
-func (f *File) PrefixValues(name string) []string {
+// ExecFlagValues returns the values that the prefix has for a flag, in their order.
+func (f *File) ExecFlagValues(name string) []string {
 	var values []string
 	for _, flag := range f.PrefixFlags {
 		if flag.Name == name {

@@ -20,15 +20,15 @@ import (
 const (
 	// MinRecheck is the shortest time between two lookups, so that a tiny TTL causes no busy loop.
 	MinRecheck = 200 * time.Millisecond
-	// QuickTime is how long a member with data waits for an answer of discovery. It keeps a restart
+	// RestartLookupTime is how long a member with data waits for an answer of discovery. It keeps a restart
 	// under two seconds if no name server answers.
-	QuickTime = 1500 * time.Millisecond
+	RestartLookupTime = 1500 * time.Millisecond
 	// maxRecheck is the longest time between two lookups, whatever the TTL is. The server may be the
 	// authoritative one, which shows a change at once.
 	maxRecheck = 5 * time.Second
-	// recheckAddresses is how often this host's own addresses are read. That is cheap, because no server
+	// addressCheckInterval is how often this host's own addresses are read. That is cheap, because no server
 	// is asked.
-	recheckAddresses = time.Second
+	addressCheckInterval = time.Second
 )
 
 // AwaitSelf waits for the complete peer set, then for this node's entry in it. This host or the
@@ -44,7 +44,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 		case err != nil && errors.Is(ctx.Err(), context.Canceled):
 			return Set{}, err
 		case err != nil && mismatch != nil && ctx.Err() != nil:
-			return withoutSelf, AtDeadline(mismatch)
+			return withoutSelf, FinalError(mismatch)
 		case err != nil:
 			return Set{}, err
 		}
@@ -54,7 +54,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			return found, nil
 		}
 		if !f.mayMatchLater(peers, err) {
-			return withoutSelf, AtDeadline(err)
+			return withoutSelf, FinalError(err)
 		}
 		if mismatch == nil {
 			seen := exit.Describe(err).WithoutAdvice() // The wait adds the hints if it lasts.
@@ -65,7 +65,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 		case mismatch == nil:
 			return found, nil
 		case errors.Is(err, context.DeadlineExceeded):
-			return withoutSelf, AtDeadline(mismatch)
+			return withoutSelf, FinalError(mismatch)
 		case err != nil:
 			return Set{}, err
 		}
@@ -91,7 +91,7 @@ func (f *Finder) watchOwnAddresses(
 	interval := RecheckAfter(discovery.MaxTTL(peers))
 	nextLookup := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
 	for time.Now().Before(nextLookup) {
-		d := min(recheckAddresses, max(time.Until(nextLookup), time.Millisecond))
+		d := min(addressCheckInterval, max(time.Until(nextLookup), time.Millisecond))
 		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))
 		if err := sleep.For(ctx, d); err != nil {
 			return Set{}, mismatch, err
@@ -114,8 +114,8 @@ func RecheckAfter(ttl time.Duration) time.Duration {
 	return min(max(ttl, MinRecheck), maxRecheck)
 }
 
-// AtDeadline turns an error into its final form when the time is over.
-func AtDeadline(err error) error {
+// FinalError turns an error into its final form when the time is over.
+func FinalError(err error) error {
 	e, ok := errors.AsType[*discovery.Error](err)
 	if !ok || e.AtDeadline == 0 {
 		return err
@@ -143,7 +143,7 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
 	}
-	provider = f.hostNetwork(provider)
+	provider = f.withHostNetworkHint(provider)
 	return discovery.Await(ctx, provider, discovery.AwaitOptions{
 		Size: f.Size,
 		Env:  f.Env(),
@@ -194,8 +194,8 @@ func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, 
 	return peers, nil
 }
 
-// AnySize returns the peers that discovery has now, whatever Size is, up to a limit.
-func (f *Finder) AnySize(ctx context.Context, limit int) []discovery.Peer {
+// PeersOfAnySize returns the peers that discovery has now, whatever Size is, up to a limit.
+func (f *Finder) PeersOfAnySize(ctx context.Context, limit int) []discovery.Peer {
 	finder := *f
 	finder.Size = limit
 	provider, err := finder.Open()

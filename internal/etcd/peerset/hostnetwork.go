@@ -13,9 +13,9 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 )
 
-// hostNetwork adds a hint to the discovery error of a pod that uses the node's resolver:
+// withHostNetworkHint adds a hint to the discovery error of a pod that uses the node's resolver:
 // hostNetwork without its dnsPolicy. Names outside the cluster work with that resolver.
-func (f *Finder) hostNetwork(p discovery.Provider) discovery.Provider {
+func (f *Finder) withHostNetworkHint(p discovery.Provider) discovery.Provider {
 	source, err := url.Parse(f.Source)
 	if !f.Pod || err != nil || !strings.Contains(source.Hostname()+".", ".svc.") {
 		return p

@@ -32,20 +32,20 @@ func (r *run) disarm(ctx context.Context, s survey) *exit.Error {
 		return nil
 	}
 	q := r.readQuotas(ctx, s)
-	if full := q.filled(s, 100); len(full) > 0 {
+	if full := q.usageAtLeast(s, 100); len(full) > 0 {
 		return r.stillFull(s, full)
 	}
-	r.requested = true
+	r.changeSent = true
 	for _, alarm := range alarms {
 		if err := r.conn.Cluster.Disarm(ctx, alarm); err != nil {
-			return r.failed(err)
+			return r.requestError(err)
 		}
 	}
 	r.result.Disarmed = true
 	if refusal := r.testWrites(ctx, s, q); refusal != nil {
 		return refusal
 	}
-	if nearlyFull := q.filled(s, nearlyFullPercent); len(nearlyFull) > 0 {
+	if nearlyFull := q.usageAtLeast(s, nearlyFullPercent); len(nearlyFull) > 0 {
 		exit.Message{
 			Msg: "a database is still close to its quota, so the alarm NOSPACE may return soon", Details: nearlyFull, Hints: r.spaceHints(),
 		}.Warn(r.Log)
@@ -58,13 +58,13 @@ func (r *run) disarm(ctx context.Context, s survey) *exit.Error {
 func (r *run) testWrites(ctx context.Context, s survey, q quotas) *exit.Error {
 	size := q.testSize(s)
 	var refusing survey
-	for _, m := range s.voters() {
+	for _, m := range s.includedVoters() {
 		err := r.conn.Cluster.TestWrite(ctx, m.Member, size)
 		if errors.Is(err, etcdclient.ErrNoSpace) {
 			r.result.Disarmed = false
 			refusing = append(refusing, m)
 		} else if err != nil {
-			return r.failed(err)
+			return r.requestError(err)
 		}
 	}
 	if len(refusing) == 0 {
@@ -128,8 +128,8 @@ func (r *run) readQuotas(ctx context.Context, s survey) quotas {
 	return q
 }
 
-// filled describes the databases that use at least this share of their quota.
-func (q quotas) filled(s survey, percent int64) []string {
+// usageAtLeast describes the databases that use at least this share of their quota.
+func (q quotas) usageAtLeast(s survey, percent int64) []string {
 	var details []string
 	for _, m := range s {
 		if quota := q[m.ID]; quota > 0 && float64(m.status.DBSize)*100 >= float64(quota)*float64(percent) {

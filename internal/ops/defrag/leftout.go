@@ -29,7 +29,7 @@ func (r *run) leaveOut(ctx context.Context, s survey) *exit.Error {
 	unhealthy := s.unhealthyVoters()
 	for _, m := range unhealthy {
 		// A voter that fails after a change may have failed because of that change.
-		if r.requested && !r.leftOut.contains(m) {
+		if r.changeSent && !r.leftOut.contains(m) {
 			return refusal
 		}
 		if r.defragments(ctx, m) || sleep.Ended(ctx) {

@@ -25,6 +25,6 @@ func TestIdentifyWaitsForSlowerTLSPort(t *testing.T) {
 
 	got := identify(t.Context(), etcdclient.Access{Insecure: true, Dial: dial}, []string{plain, secure}, anyResult)
 
-	require.ErrorIs(t, got.at([]string{secure})[0].err, syscall.ECONNREFUSED)
+	require.ErrorIs(t, got.atEndpoints([]string{secure})[0].err, syscall.ECONNREFUSED)
 	require.Equal(t, []string{secure, plain}, got.endpoints())
 }

@@ -28,15 +28,15 @@ func (t Target) ConnectToStored(ctx context.Context) etcdclient.Connect {
 				givenURLs = append(givenURLs, urls[i])
 			}
 		}
-		all := identify(ctx, access, urls, func(got answers) bool { return len(got.voters(cluster)) > 0 })
-		given := all.at(givenURLs)
+		all := identify(ctx, access, urls, func(got answers) bool { return len(got.voterEndpoints(cluster)) > 0 })
+		given := all.atEndpoints(givenURLs)
 		switch clusters := given.clusters(); {
 		case len(clusters) > 1:
 			return nil, severalClusters(given)
 		case len(clusters) == 1 && clusters[0] != cluster:
-			return access.Connect(given.of(clusters[0]).endpoints(), dial)
+			return access.Connect(given.ofCluster(clusters[0]).endpoints(), dial)
 		}
-		endpoints := all.voters(cluster)
+		endpoints := all.voterEndpoints(cluster)
 		if len(endpoints) == 0 { // a learner's refusal tells the caller why there is no voter
 			endpoints = all.where(func(a answer) bool { return a.err == nil && (a.ClusterID == cluster || a.ClusterID == 0) }).endpoints()
 		}

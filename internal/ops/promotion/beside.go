@@ -41,9 +41,9 @@ func WhileRunning(parent context.Context, etcd *os.Process) (ctx context.Context
 	}
 }
 
-// EndRemoved ends etcd if its member was removed. An etcd that was removed before it
+// StopEtcdIfRemoved ends etcd if its member was removed. An etcd that was removed before it
 // started never finds that out: it would keep running, and its supervisor would not restart it.
-func EndRemoved(etcd *os.Process, err error, log *zap.Logger) {
+func StopEtcdIfRemoved(etcd *os.Process, err error, log *zap.Logger) {
 	if etcd == nil || exit.ReasonOf(err) != exit.ReasonRemoved {
 		return
 	}

@@ -13,6 +13,6 @@ import (
 // TestGolden shows the hints that can cost data if their condition is wrong.
 func TestGolden(t *testing.T) {
 	p := New(Options{Etcd: &etcdconf.Config{DataDir: "/data"}}, seed.Identity{MemberID: 0xa, ClusterID: 0xc9})
-	p.why = p.unhealthy(etcdclient.Member{}, etcdclient.Status{Alarms: []etcdclient.Alarm{{Kind: etcdclient.Corrupt}}})
-	golden.Compare(t, "testdata/hints.golden", exit.Describe(p.removed()).Text()+"\n"+exit.Describe(p.notYet(nil)).Text())
+	p.waitReason = p.unhealthyReason(etcdclient.Member{}, etcdclient.Status{Alarms: []etcdclient.Alarm{{Kind: etcdclient.Corrupt}}})
+	golden.Compare(t, "testdata/hints.golden", exit.Describe(p.removedError()).Text()+"\n"+exit.Describe(p.notYetError(nil)).Text())
 }

@@ -25,10 +25,10 @@ func (s *namedSnapshot) readMembers(state *seed.State) error {
 		return err
 	}
 	// The database may have members from before a restore by etcdctl 3.4, see seed.Voters.
-	unknownToRaft := func(m seed.Member) bool { return !m.IsLearner && !slices.Contains(s.position.Voters, m.ID.String()) }
-	members := slices.DeleteFunc(slices.Clone(s.members), unknownToRaft)
-	s.started = restore.Recorded{Members: members, Version: s.version}.Started()
-	storedAlone := state.Kind == seed.Valid && len(s.started) == 1
+	unknownToRaft := func(m seed.Member) bool { return !m.IsLearner && !slices.Contains(s.ownReport.Voters, m.ID.String()) }
+	members := slices.DeleteFunc(slices.Clone(s.oldMembers), unknownToRaft)
+	s.startedMembers = restore.Recorded{Members: members, Version: s.dataVersion}.Started()
+	storedAlone := state.Kind == seed.Valid && len(s.startedMembers) == 1
 	if storedAlone && s.isListedWithOthers() && state.Rebirth == "" {
 		size := s.Node.Discovery.Size
 		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", size)}
@@ -42,7 +42,7 @@ func (s *namedSnapshot) isListedWithOthers() bool {
 
 // CheckPlan lets no member be left out, because those that are left out could run the old cluster again.
 func (s *namedSnapshot) CheckPlan(plan *seed.Plan) error {
-	omitted := restore.Omitted(s.started, plan.Members)
+	omitted := restore.Omitted(s.startedMembers, plan.Members)
 	if len(omitted) == 0 {
 		return s.checkOldQuorum(plan)
 	}
@@ -50,12 +50,12 @@ func (s *namedSnapshot) CheckPlan(plan *seed.Plan) error {
 		Status: exit.Config, Reason: exit.ReasonConfiguration, Note: nothingChanged,
 		Msg: "a restore in place needs all members, but discovery lacks " + omitted[0].PeerURLs[0],
 		Details: []string{
-			exit.Detail("stored", etcdconf.FormatInitialCluster(s.started)),
+			exit.Detail("stored", etcdconf.FormatInitialCluster(s.startedMembers)),
 			exit.Detail("discovered", etcdconf.FormatInitialCluster(plan.Members)),
 		},
 		Hints: []string{
 			"if that member is lost for good, start without the request, and remove the member first",
-			"otherwise correct discovery, or set --discovery " + shell.Word(staticSource(s.started)),
+			"otherwise correct discovery, or set --discovery " + shell.Word(staticSource(s.startedMembers)),
 		},
 	}
 }

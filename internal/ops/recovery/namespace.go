@@ -10,7 +10,7 @@ import (
 
 // warnOfSharedBackups warns if the data may be a copy, whose manifest still has the original's backup location.
 func (r *newestDisk) warnOfSharedBackups() {
-	if r.allInOtherNamespace(r.members) {
+	if r.allInOtherNamespace(r.oldMembers) {
 		exit.Message{
 			Msg:   "the members in this data belong to another namespace",
 			Hints: []string{"if this is a copy, set another backup location first, because it would prune the original's snapshots"},

@@ -60,7 +60,7 @@ func (cfg *Options) Ask(ctx context.Context) (Survey, error) {
 		if found.List.ClusterID != 0 && s.list.ClusterID != found.List.ClusterID {
 			found.SameID = false
 		}
-		m, listed := s.list.ByID(cfg.As)
+		m, listed := s.list.ByID(cfg.MemberID)
 		found.Listed = found.Listed && listed
 		found.Voter = found.Voter && listed && !m.IsLearner
 		found.NeverStarted = found.NeverStarted && listed && !m.Started()
@@ -75,7 +75,7 @@ func (cfg *Options) Ask(ctx context.Context) (Survey, error) {
 	}
 	for _, m := range found.List.Voters() {
 		found.Voters++
-		if answered[m.ID] && m.ID != cfg.As {
+		if answered[m.ID] && m.ID != cfg.MemberID {
 			found.ReachableVoters++
 		}
 	}
@@ -110,6 +110,6 @@ func (cfg *Options) askOne(ctx context.Context, endpoint string) (s survivor, er
 		cfg.Log.Warn("cannot read from a member's metrics which peers have connected to it", zap.String("endpoint", endpoint), zap.Error(err))
 	}
 	s.metricsRead = err == nil
-	_, s.wasConnected = peers[cfg.As]
+	_, s.wasConnected = peers[cfg.MemberID]
 	return s, nil
 }

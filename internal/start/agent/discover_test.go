@@ -23,13 +23,13 @@ func TestAskRecords(t *testing.T) {
 		{"unreachable, and committed", barrier.PeerView{Status: barrier.Unreachable, CommittedToMyRoster: true}, barrier.ThisRun, 0},
 		{"unreachable, and left out", barrier.PeerView{Status: barrier.Unreachable, LeftOut: true}, barrier.ThisRun, 0},
 		{"another plan", barrier.PeerView{Status: barrier.OtherPlan}, barrier.ThisRun, recheckInterval},
-		{"an etcd", barrier.PeerView{Status: barrier.Inconclusive}, barrier.ThisRun, recheckInterval},
+		{"an etcd", barrier.PeerView{Status: barrier.ListInconclusive}, barrier.ThisRun, recheckInterval},
 		{"its own URL leads elsewhere", barrier.PeerView{Status: barrier.IsPrepared, Agreed: true}, barrier.Unreachable, recheckInterval},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := newTestAgent(t, "a", "a", "b")
 			a.port.firstOpenedAt = time.Now().Add(-time.Minute)
-			a.view = barrier.View{Self: tt.self, Peers: []barrier.PeerView{tt.peer}}
+			a.view = barrier.View{SelfStatus: tt.self, Peers: []barrier.PeerView{tt.peer}}
 			if got := a.lookupInterval(); got != tt.want {
 				t.Errorf("every %v, want %v", got, tt.want)
 			}
@@ -42,7 +42,7 @@ func TestProgressOf(t *testing.T) {
 	for now, want := range map[barrier.PeerStatus]int{
 		barrier.Unreachable: 0, barrier.OtherPlan: 0, barrier.IsWaiting: 1, barrier.IsPrepared: 2, barrier.IsCommitted: 3,
 	} {
-		if got := progressOf(&barrier.View{Peers: []barrier.PeerView{{Status: now}}}); got != want {
+		if got := bootstrapProgress(&barrier.View{Peers: []barrier.PeerView{{Status: now}}}); got != want {
 			t.Errorf("%s: %d, want %d", now, got, want)
 		}
 	}

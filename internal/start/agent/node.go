@@ -26,7 +26,7 @@ func Discover(ctx context.Context, n Node, waitForSelf bool) (*peerset.Set, erro
 	found, err := finder.Discover(ctx, waitForSelf)
 	if err != nil && waitForSelf && sleep.Canceled(ctx) {
 		what, why := waiting.last()
-		err = interruption(err, what, why, facts)
+		err = interruptionError(err, what, why, facts)
 	}
 	return found, explainDiscovery(err, finder, facts)
 }
@@ -67,13 +67,13 @@ func DiscoverAndProbe(ctx context.Context, n Node) (*peerset.Set, *barrier.View,
 
 // probe asks the members of a plan once, at the addresses of the given peers if they have any.
 func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, peers []discovery.Peer) (barrier.View, error) {
-	return n.probeAwaiting(ctx, barrier.AwaitAllLookups, etcdVersion, as, peers)
+	return n.probeWithLookups(ctx, barrier.AwaitAllLookups, etcdVersion, as, peers)
 }
 
-func (n *Node) probeAwaiting(
+func (n *Node) probeWithLookups(
 	ctx context.Context, lookups barrier.Lookups, etcdVersion string, as barrier.Start, peers []discovery.Peer,
 ) (barrier.View, error) {
-	book := peerset.AddressBook{System: n.Discovery.System}
+	book := peerset.AddressBook{System: n.Discovery.SystemResolver}
 	book.Update(peers)
 	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Lookups: lookups, Log: n.Log}.Round(ctx, as)
 	if err != nil {
@@ -90,7 +90,7 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 		CAFile: t.TrustedCAFile, ClientCertAuth: t.ClientCertAuth, Auto: t.AutoTLS,
 		AllowedCN: t.AllowedCN, AllowedHostname: t.AllowedHostname, CRLFile: t.CRLFile, SkipClientSAN: t.SkipClientSAN,
 		CipherSuites: n.Etcd.CipherSuites, MinVersion: n.Etcd.TLSMinVersion, MaxVersion: n.Etcd.TLSMaxVersion, EtcdMinor: minor,
-		Resolver: n.Discovery.System,
+		Resolver: n.Discovery.SystemResolver,
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (a *agent) checkObjections() error {
 	switch a.disk {
 	case decision.DiskEmpty, decision.DiskPrepared, decision.DiskPending, decision.DiskPendingNoRoster, decision.DiskJoining:
-		if err := a.Etcd.Objections.Refusal(etcdconf.Misleading); err != nil {
+		if err := a.Etcd.Objections.RefusalAtLeast(etcdconf.Misleading); err != nil {
 			return err
 		}
 	default:
@@ -70,9 +70,9 @@ func hasData(dir string) (bool, error) {
 func (a *agent) checkObjectionsBefore(out decision.Outcome) error {
 	switch {
 	case a.startsEmptyCluster(out):
-		return a.Etcd.Objections.Refusal(etcdconf.Tolerated)
+		return a.Etcd.Objections.RefusalAtLeast(etcdconf.Tolerated)
 	case out.Step == decision.StepSetAside: // the data must not be moved for a join that is then refused
-		return a.Etcd.Objections.Refusal(etcdconf.Misleading)
+		return a.Etcd.Objections.RefusalAtLeast(etcdconf.Misleading)
 	}
 	return nil
 }

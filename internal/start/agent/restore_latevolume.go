@@ -35,11 +35,11 @@ func (c *Config) bootWaitTime() time.Duration {
 // updateBootWait decides whether this node must still wait, and reports a change to the peers.
 func (a *agent) updateBootWait() {
 	holds := a.disk.Empty() && a.clock() < a.bootWaitTime() && a.restore.MayUseLocation(&a.view)
-	if holds == a.restore.boot.blocksRestore {
+	if holds == a.restore.bootWait.blocksRestore {
 		return
 	}
-	a.restore.boot.blocksRestore = holds
-	a.restore.AwaitVolume(holds, a.barrier)
+	a.restore.bootWait.blocksRestore = holds
+	a.restore.AnnounceVolumeWait(holds, a.barrier)
 }
 
 func awaitsVolume(out decision.Outcome) bool {
@@ -48,7 +48,7 @@ func awaitsVolume(out decision.Outcome) bool {
 
 // awaitVolume reports the wait, and pauses once.
 func (a *agent) awaitVolume(out decision.Outcome) error {
-	ctx := a.timeLimit.unlimited
+	ctx := a.timeLimit.noTimeoutCtx
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
 	a.join.restartGracePeriod(out)
 	next := time.Now().Add(bootPause)

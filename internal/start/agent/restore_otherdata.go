@@ -11,10 +11,10 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// otherData returns the parent and the subdirectories of the data directory that are an etcd's data
+// otherDataDirs returns the parent and the subdirectories of the data directory that are an etcd's data
 // directory themselves. The default cluster of a package is left out if the restored cluster has several
 // members. With one member, it may be that very cluster.
-func otherData(s *seed.State, members int) []string {
+func otherDataDirs(s *seed.State, members int) []string {
 	var dirs []string
 	// A database in the parent that is in use, or that this user cannot read, is another etcd's.
 	if parent := filepath.Dir(s.DataDir); parent != s.DataDir && fsaccess.Idle(databaseIn(parent)) {
@@ -42,11 +42,11 @@ func hasPackageDefault(dir string) bool {
 	return err == nil && state.PackageDefault && slices.Contains(state.Members[0].PeerURLs, etcdconf.DefaultPeerURL)
 }
 
-// dataBesideRestore returns the data that keeps this node from beginning its restore. With
+// dirsBlockingRestore returns the data that keeps this node from beginning its restore. With
 // --restore-allow-empty, that is known only once a snapshot was found.
-func (a *agent) dataBesideRestore() []string {
+func (a *agent) dirsBlockingRestore() []string {
 	if a.Restore == nil || a.isRecovery() || !a.disk.Empty() || a.plan == nil || a.restore.MayStartEmpty() {
 		return nil
 	}
-	return otherData(a.state, len(a.plan.Members))
+	return otherDataDirs(a.state, len(a.plan.Members))
 }

@@ -25,8 +25,8 @@ import (
 //     plan's checks and of the listen address, all requests of a restart and its forecast, and the
 //     round after a release.
 type timeLimit struct {
-	unlimited context.Context // the run's context without --timeout
-	credit    time.Duration   // exempt time that is still to be added to the deadline
+	noTimeoutCtx context.Context // the run's context without --timeout
+	credit       time.Duration   // exempt time that is still to be added to the deadline
 	// volumeWaitUntil is the time up to which the wait for a late volume is exempt. It is zero outside of that wait.
 	volumeWaitUntil time.Time
 }
@@ -56,7 +56,7 @@ func (l *timeLimit) exemptVolumeWait(out decision.Outcome, now time.Time) {
 // start again in each run and never finish. The caller calls moved whenever data arrives, and limit is
 // the longest time allowed between two such calls.
 func (l *timeLimit) whileProgressing(ctx context.Context, limit time.Duration) (reading context.Context, moved, end func()) {
-	reading, cancel := context.WithCancelCause(l.unlimited)
+	reading, cancel := context.WithCancelCause(l.noTimeoutCtx)
 	var transfer stall.Detector
 	stop := context.AfterFunc(ctx, func() {
 		cause := context.Cause(ctx)
@@ -77,7 +77,7 @@ func (l *timeLimit) extend(ctx context.Context, cancel context.CancelFunc, timeo
 	cancel()
 	at = at.Add(l.credit)
 	l.credit = 0
-	return context.WithDeadlineCause(l.unlimited, at, sleep.TimeoutError{After: timeout})
+	return context.WithDeadlineCause(l.noTimeoutCtx, at, sleep.TimeoutError{After: timeout})
 }
 
 // outlastsTimeout reports whether a step is performed after --timeout. That limit alone never stops a

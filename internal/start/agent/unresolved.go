@@ -24,7 +24,7 @@ const nameCheckTime = time.Second
 // The check must directly precede etcd's start. An earlier lookup could leave a negative answer in a
 // cache, which would then delay etcd.
 func (a *agent) warnOfUnresolvedNames(ctx context.Context) {
-	firstStart := a.seeded || a.released
+	firstStart := a.wroteSeed || a.releasedSeed
 	if !firstStart || !bypassesSystemResolver(&a.Discovery) {
 		return
 	}

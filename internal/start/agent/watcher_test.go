@@ -37,8 +37,8 @@ func TestWatcherBesideAGrowingList(t *testing.T) {
 				}
 				return new(net.Dialer).DialContext(ctx, network, addr)
 			}
-			c.dir = hostDisk()
-			c.dir.apply = func(plan *seed.Plan, ctx context.Context, log *zap.Logger) error {
+			c.dirOps = hostDisk()
+			c.dirOps.apply = func(plan *seed.Plan, ctx context.Context, log *zap.Logger) error {
 				time.Sleep(recheckInterval + peerset.MinRecheck)
 				return plan.Apply(ctx, log)
 			}

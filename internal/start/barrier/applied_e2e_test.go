@@ -44,7 +44,7 @@ func startGrowingEtcd(t *testing.T, minor string) growingEtcd {
 func (e growingEtcd) awaitLog(t *testing.T, want LogState, leader bool) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		got := e.newcomer.Round(t.Context()).Peers[0].Last
+		got := e.newcomer.Round(t.Context()).Peers[0].LastProbe
 		assert.Equal(c, want, got.Log, got.Detail)
 		assert.Equal(c, leader, got.Leader)
 	}, time.Minute, 50*time.Millisecond)

@@ -39,7 +39,7 @@ func (p *leasePeer) probe(t *testing.T, state State, checkLogs bool) ProbeResult
 	b, err := New(Config{Start: Start{Plan: planAt([]string{own, server.URL}, 0), State: state}, CheckLogs: checkLogs})
 	require.NoError(t, err)
 	defer closeIt(t, b)
-	result := b.Round(t.Context()).Peers[0].Last
+	result := b.Round(t.Context()).Peers[0].LastProbe
 	require.Equal(t, Etcd, result.Kind)
 	return result
 }

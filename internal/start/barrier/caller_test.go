@@ -94,17 +94,17 @@ func TestRefusals(t *testing.T) {
 			mine := judge.Round(t.Context()).Peers[0]
 			theirs := judged.Round(t.Context()).Peers[0]
 			again := judge.View().Peers[0]
-			if tt.seen == "" && (mine.Status != IsWaiting || mine.Last.Trust != Trusted) ||
-				tt.seen != "" && (mine.Status != Unreachable || mine.Last.Trust != BadCert || mine.Summary() != "bad certificate" ||
-					!strings.Contains(mine.Last.Detail, tt.seen)) {
-				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.Last.Detail)
+			if tt.seen == "" && (mine.Status != IsWaiting || mine.LastProbe.Trust != Trusted) ||
+				tt.seen != "" && (mine.Status != Unreachable || mine.LastProbe.Trust != BadCert || mine.Summary() != "bad certificate" ||
+					!strings.Contains(mine.LastProbe.Detail, tt.seen)) {
+				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.LastProbe.Detail)
 			}
-			if tt.informed == "" && (theirs.Last.Trust == RefusesOwnCert || again.RefusalReason != "") {
-				t.Errorf("its calls are refused: %s, %s", theirs.Last.Detail, again.RefusalReason)
+			if tt.informed == "" && (theirs.LastProbe.Trust == RefusesOwnCert || again.RefusalReason != "") {
+				t.Errorf("its calls are refused: %s, %s", theirs.LastProbe.Detail, again.RefusalReason)
 			}
-			if tt.informed != "" && (theirs.Status != Unreachable || theirs.Last.Trust != RefusesOwnCert || !strings.Contains(theirs.Last.Detail,
+			if tt.informed != "" && (theirs.Status != Unreachable || theirs.LastProbe.Trust != RefusesOwnCert || !strings.Contains(theirs.LastProbe.Detail,
 				tt.informed) || !strings.Contains(again.RefusalReason, tt.informed)) {
-				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.Last.Detail, again.RefusalReason)
+				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.LastProbe.Detail, again.RefusalReason)
 			}
 		})
 	}
@@ -144,9 +144,9 @@ func TestCommonTLS(t *testing.T) {
 			me := startAt(t, urls, 0, here)
 			startAt(t, urls, 1, there)
 			p := me.Round(t.Context()).Peers[0]
-			if p.Last.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) ||
+			if p.LastProbe.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) ||
 				(p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
-				t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.Last.Detail, tt.want)
+				t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.LastProbe.Detail, tt.want)
 			}
 		})
 	}
@@ -174,9 +174,9 @@ func TestFilesWin(t *testing.T) {
 	urls := freeURLs(t, "https", 2)
 	me := startAt(t, urls, 0, both)
 	startAt(t, urls, 1, elsewhere)
-	if p := me.Round(t.Context()).Peers[0]; p.Last.Trust != BadCert || !slices.ContainsFunc(p.Last.CertFindings,
+	if p := me.Round(t.Context()).Peers[0]; p.LastProbe.Trust != BadCert || !slices.ContainsFunc(p.LastProbe.CertFindings,
 		func(f string) bool { return strings.Contains(f, "does not cover 127.0.0.1") }) {
-		t.Errorf("got %s: %s; want a certificate that does not cover 127.0.0.1", p.Summary(), p.Last.Detail)
+		t.Errorf("got %s: %s; want a certificate that does not cover 127.0.0.1", p.Summary(), p.LastProbe.Detail)
 	}
 }
 
@@ -191,8 +191,8 @@ func TestCheckedOnce(t *testing.T) {
 	peer := startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
 	want := func(trust Trust) {
 		t.Helper()
-		if p := peer.Round(t.Context()).Peers[0]; p.Last.Trust != trust || p.Status.SamePlan() != (trust == Trusted) {
-			t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.Last.Detail, trust)
+		if p := peer.Round(t.Context()).Peers[0]; p.LastProbe.Trust != trust || p.Status.SamePlan() != (trust == Trusted) {
+			t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.LastProbe.Detail, trust)
 		}
 	}
 	want(Trusted)

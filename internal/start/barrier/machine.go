@@ -53,12 +53,12 @@ type Machine struct {
 }
 
 type peerState struct {
-	member     Member
-	lastProbe  ProbeResult
-	committed  bool
-	listKey    string        // what an etcd of this agent's cluster lists
-	listSince  time.Duration // when that list was first seen
-	listStable bool
+	member              Member
+	lastProbe           ProbeResult
+	committedToMyRoster bool
+	listKey             string        // what an etcd of this agent's cluster lists
+	listSince           time.Duration // when that list was first seen
+	listStable          bool
 }
 
 // NewMachine starts in the state of the disk.
@@ -79,7 +79,7 @@ func (m Machine) Replan(plan Plan) Machine {
 	m.lastProposal = nil
 	m.peers = nil
 	for _, p := range plan.Others() {
-		m.peers = append(m.peers, peerState{member: p, lastProbe: ProbeResult{Peer: p.ID}})
+		m.peers = append(m.peers, peerState{member: p, lastProbe: ProbeResult{PeerID: p.ID}})
 	}
 	return m
 }
@@ -103,7 +103,7 @@ func (m Machine) Commit(r roster.Roster) Machine {
 	m.ClusterID = formatID(r.ClusterID(m.Plan.Digest))
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
-		m.peers[i].committed = m.provesCommitted(&m.peers[i].lastProbe)
+		m.peers[i].committedToMyRoster = m.provesCommitted(&m.peers[i].lastProbe)
 	}
 	return m
 }
@@ -123,8 +123,8 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 	m.peers = slices.Clone(m.peers)
 	for i := range m.peers {
 		for j := range r.Peers {
-			if s := &r.Peers[j]; s.Peer == m.peers[i].member.ID {
-				m.observe(&m.peers[i], s, now, r.Took)
+			if s := &r.Peers[j]; s.PeerID == m.peers[i].member.ID {
+				m.observePeer(&m.peers[i], s, now, r.Took)
 			}
 		}
 	}
@@ -134,9 +134,9 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 	return m
 }
 
-func (m Machine) observe(k *peerState, s *ProbeResult, now, took time.Duration) {
+func (m Machine) observePeer(k *peerState, s *ProbeResult, now, took time.Duration) {
 	k.lastProbe = *s
-	k.committed = k.committed || m.provesCommitted(s)
+	k.committedToMyRoster = k.committedToMyRoster || m.provesCommitted(s)
 	list := ""
 	if m.committed() && s.Kind == Etcd && s.ClusterID == m.ClusterID {
 		list = listKey(s.Members)
@@ -170,7 +170,7 @@ func (m Machine) allStarted(list []Member) bool {
 			return false
 		}
 		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
-		if inRoster && p.ID != m.Plan.Self && !list[i].Started {
+		if inRoster && p.ID != m.Plan.SelfID && !list[i].Started {
 			return false
 		}
 	}
@@ -191,11 +191,11 @@ func listKey(list []Member) string {
 func (m Machine) status(s *ProbeResult) PeerStatus {
 	switch s.Kind {
 	case Agent:
-		return m.agentStatus(s.Peer, &s.Answer)
+		return m.agentStatus(s.PeerID, &s.Answer)
 	case Etcd:
 		return m.etcdStatus(s)
 	case Garbage:
-		return Unknown
+		return UnknownProcess
 	case NoAnswer:
 	}
 	return Unreachable
@@ -216,7 +216,7 @@ func (m Machine) agentStatus(asked string, a *Answer) PeerStatus {
 	case a.State == Released:
 		return IsReleased
 	}
-	return Unknown
+	return UnknownProcess
 }
 
 // sameURLsInOtherPlan reports whether the agent that answered has the peer URLs of the member that was asked, but
@@ -239,44 +239,44 @@ func (m Machine) etcdStatus(s *ProbeResult) PeerStatus {
 	published := false
 	listed := false
 	for _, l := range s.Members {
-		if l.ID != m.Plan.Self {
+		if l.ID != m.Plan.SelfID {
 			published = published || l.Started
 			continue
 		}
 		if l.Started {
-			return Started
+			return ListsMeAsStarted
 		}
 		listed = true
 	}
 	switch {
 	case listed:
-		return Unstarted
+		return ListsMeAsUnstarted
 	case published:
-		return Removed
+		return DoesNotListMe
 	}
-	return Inconclusive
+	return ListInconclusive
 }
 
 // selfStatus returns what answers at this member's own URL. A bootstrap needs it only for messages, because
 // the proposals of the others prove that they reach this run there.
 func (m Machine) selfStatus() PeerStatus {
 	s := &m.selfProbe
-	if s.Kind == Agent && s.Answer.MemberID == m.Plan.Self {
+	if s.Kind == Agent && s.Answer.MemberID == m.Plan.SelfID {
 		if s.Answer.Nonce == m.Nonce {
 			return ThisRun
 		}
 		return Duplicate
 	}
 	own := *s
-	own.Peer = m.Plan.Self
+	own.PeerID = m.Plan.SelfID
 	return m.status(&own)
 }
 
-// ProbesSelf reports whether each round must ask at this member's own URL. Before the release, the
+// MustProbeSelf reports whether each round must ask at this member's own URL. Before the release, the
 // proposals of the others prove who answers there, so it is not needed if this run or nobody answered
 // last. After the release, a copy of this disk must not be missed. It is also needed while an etcd
 // runs, which may be this very member.
-func (m Machine) ProbesSelf() bool {
+func (m Machine) MustProbeSelf() bool {
 	known := m.selfStatus() == ThisRun || m.selfProbe.Cause == CauseNotAwaited
 	etcdRuns := slices.ContainsFunc(m.peers, func(k peerState) bool { return k.lastProbe.Kind == Etcd })
 	return !known || m.State == Released || etcdRuns
@@ -294,7 +294,7 @@ func (m Machine) proposal() []ProposalEntry {
 			continue
 		}
 		entry := ProposalEntry{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
-		if member.ID != m.Plan.Self {
+		if member.ID != m.Plan.SelfID {
 			entry.Disk, entry.Nonce = m.diskAndNonceOf(member.ID)
 		}
 		if entry.Disk == "" {
@@ -320,17 +320,17 @@ func (m Machine) diskAndNonceOf(id string) (disk roster.DiskID, nonce string) {
 		case IsCommitted:
 			return a.Roster.Disk(id), a.Nonce
 		case OtherCluster:
-			return m.bootstrapDisk(id, k.lastProbe.ClusterID), ""
-		case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+			return m.pendingSeedDisk(id, k.lastProbe.ClusterID), ""
+		case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased, ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
 		}
 	}
 	return "", ""
 }
 
-// bootstrapDisk returns the disk of a member whose etcd was started on a pending seed. It recognises
+// pendingSeedDisk returns the disk of a member whose etcd was started on a pending seed. It recognises
 // that etcd by the cluster ID of a roster that this agent has proposed, or that a peer is committed
 // to.
-func (m Machine) bootstrapDisk(id, cluster string) roster.DiskID {
+func (m Machine) pendingSeedDisk(id, cluster string) roster.DiskID {
 	if m.lastProposal != nil && formatID(m.lastProposal.ClusterID(m.Plan.Digest)) == cluster {
 		return m.lastProposal.Disk(id)
 	}
@@ -354,7 +354,7 @@ func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 		return k.lastProbe.Answer.Roster.Equal(r)
 	case OtherCluster:
 		return k.lastProbe.ClusterID == formatID(r.ClusterID(m.Plan.Digest))
-	case Unreachable, Unknown, WrongMember, OtherPlan, IsWaiting, IsReleased, Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+	case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased, ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
 	}
 	return false
 }
@@ -363,7 +363,7 @@ func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 func (m Machine) View() View {
 	v := View{
 		Plan: m.Plan, State: m.State, Disk: m.Disk, Roster: m.Roster, ClusterID: m.ClusterID,
-		Fresh: m.roundIsFresh, Self: m.selfStatus(), SelfLast: m.selfProbe, Peers: make([]PeerView, len(m.peers)),
+		Fresh: m.roundIsFresh, SelfStatus: m.selfStatus(), SelfProbe: m.selfProbe, Peers: make([]PeerView, len(m.peers)),
 	}
 	p := m.proposal()
 	if p != nil {
@@ -374,11 +374,11 @@ func (m Machine) View() View {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
 			Member: k.member, Status: m.status(&k.lastProbe), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), CommittedToMyRoster: k.committed, StableList: k.listStable, Last: k.lastProbe,
+			Agreed: p != nil && m.agreed(k, p, v.Roster), CommittedToMyRoster: k.committedToMyRoster, StableList: k.listStable, LastProbe: k.lastProbe,
 		}
-		v.Extension = max(v.Extension, k.lastProbe.extension)
+		v.RoundExtension = max(v.RoundExtension, k.lastProbe.extension)
 		if v.Peers[i].Status == OtherCluster && m.State == Prepared {
-			v.Peers[i].OnPendingSeed = m.bootstrapDisk(k.member.ID, k.lastProbe.ClusterID) != ""
+			v.Peers[i].OnPendingSeed = m.pendingSeedDisk(k.member.ID, k.lastProbe.ClusterID) != ""
 		}
 	}
 	return v
@@ -387,11 +387,11 @@ func (m Machine) View() View {
 // Answer is what this agent tells a peer that asks.
 func (m Machine) Answer() Answer {
 	a := Answer{
-		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.Self, Nonce: m.Nonce, State: m.State,
+		Format: Format, Digest: m.Plan.Digest, MemberID: m.Plan.SelfID, Nonce: m.Nonce, State: m.State,
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
 		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
 	}
-	if badText(a.Restore.Snapshot) || badText(a.Restore.OwnChoice) { // a file may have any name, and peers would drop the whole answer
+	if invalidText(a.Restore.Snapshot) || invalidText(a.Restore.OwnChoice) { // a file may have any name, and peers would drop the whole answer
 		a.Restore.Snapshot = ""
 		a.Restore.OwnChoice = ""
 	}
@@ -417,7 +417,7 @@ func (m Machine) String() string {
 	for i := range m.peers {
 		k := &m.peers[i]
 		a := &k.lastProbe.Answer
-		put("/", k.member.ID, m.status(&k.lastProbe).String(), plusMinus(k.committed), plusMinus(k.listStable))
+		put("/", k.member.ID, m.status(&k.lastProbe).String(), plusMinus(k.committedToMyRoster), plusMinus(k.listStable))
 		put(k.listKey, k.listSince.String(), k.lastProbe.ClusterID)
 		put(a.Nonce, string(a.Disk), a.ClusterID)
 		for _, s := range a.Proposal {

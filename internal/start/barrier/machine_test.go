@@ -21,7 +21,7 @@ var (
 )
 
 func trio() Plan {
-	return Plan{Digest: "d", Self: "a1", Members: []Member{
+	return Plan{Digest: "d", SelfID: "a1", Members: []Member{
 		{ID: "a1", Name: "a", PeerURLs: []string{"http://192.0.2.1:2380"}},
 		{ID: "b1", Name: "b", PeerURLs: []string{"http://192.0.2.2:2380"}},
 		{ID: "c2", Name: "c", PeerURLs: []string{"http://192.0.2.3:2380"}},
@@ -63,7 +63,7 @@ func agentAt(id, nonce string, state State) ProbeResult {
 		a.Roster = allThree()
 		a.ClusterID = formatID(a.Roster.ClusterID("d"))
 	}
-	return ProbeResult{Peer: id, Kind: Agent, Answer: a}
+	return ProbeResult{PeerID: id, Kind: Agent, Answer: a}
 }
 
 func proposing(s ProbeResult, p []ProposalEntry) ProbeResult {
@@ -79,10 +79,10 @@ func committedTo(s ProbeResult, r roster.Roster) ProbeResult {
 func mine() string { return formatID(allThree().ClusterID("d")) }
 
 func etcdAt(id, cluster string, listed ...Member) ProbeResult {
-	return ProbeResult{Peer: id, Kind: Etcd, ClusterID: cluster, Members: listed}
+	return ProbeResult{PeerID: id, Kind: Etcd, ClusterID: cluster, Members: listed}
 }
 
-func unreachable(id string) ProbeResult { return ProbeResult{Peer: id} }
+func unreachable(id string) ProbeResult { return ProbeResult{PeerID: id} }
 
 func withDigest(s ProbeResult, digest string) ProbeResult {
 	s.Answer.Digest = digest
@@ -104,21 +104,21 @@ func TestStatus(t *testing.T) {
 		want PeerStatus
 	}{
 		{"no answer", unreachable("b1"), Unreachable},
-		{"garbage", ProbeResult{Peer: "b1", Kind: Garbage}, Unknown},
+		{"garbage", ProbeResult{PeerID: "b1", Kind: Garbage}, UnknownProcess},
 		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
 		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
 		{"committed", agentAt("b1", "n", Committed), IsCommitted},
 		{"released", agentAt("b1", "n", Released), IsReleased},
-		{"a state of the future", agentAt("b1", "n", "dancing"), Unknown},
+		{"a state of the future", agentAt("b1", "n", "dancing"), UnknownProcess},
 		{"another plan", withDigest(agentAt("b1", "n", Committed), "x"), OtherPlan},
 		{"another member", withMember(agentAt("b1", "n", Committed), "c2"), WrongMember},
 		{"myself behind a load balancer", withMember(agentAt("b1", "me", Waiting), "a1"), WrongMember},
-		{"etcd before its first election", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1"}, Member{ID: "c2"}), Unstarted},
-		{"etcd that lists nobody yet", etcdAt("b1", mine()), Inconclusive},
-		{"etcd, I am not started", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}), Unstarted},
-		{"etcd, I am started", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "a1", Started: true}), Started},
-		{"etcd, I am not listed", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "c2"}), Removed},
-		{"etcd, I am not listed, nobody has published", etcdAt("b1", mine(), Member{ID: "b1"}), Inconclusive},
+		{"etcd before its first election", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1"}, Member{ID: "c2"}), ListsMeAsUnstarted},
+		{"etcd that lists nobody yet", etcdAt("b1", mine()), ListInconclusive},
+		{"etcd, I am not started", etcdAt("b1", mine(), Member{ID: "a1"}, Member{ID: "b1", Started: true}), ListsMeAsUnstarted},
+		{"etcd, I am started", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "a1", Started: true}), ListsMeAsStarted},
+		{"etcd, I am not listed", etcdAt("b1", mine(), Member{ID: "b1", Started: true}, Member{ID: "c2"}), DoesNotListMe},
+		{"etcd, I am not listed, nobody has published", etcdAt("b1", mine(), Member{ID: "b1"}), ListInconclusive},
 		{"another cluster", etcdAt("b1", "c9", Member{ID: "a1", Started: true}), OtherCluster},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -179,15 +179,15 @@ func TestSelf(t *testing.T) {
 		{"another run", agentAt("a1", "other", Committed), Duplicate},
 		{"another member", agentAt("b1", "n", Waiting), WrongMember},
 		{"nothing", unreachable("a1"), Unreachable},
-		{"garbage", ProbeResult{Peer: "a1", Kind: Garbage}, Unknown},
-		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), Unstarted},
-		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), Started},
+		{"garbage", ProbeResult{PeerID: "a1", Kind: Garbage}, UnknownProcess},
+		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), ListsMeAsUnstarted},
+		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), ListsMeAsStarted},
 		{"etcd of others", etcdAt("a1", "c9"), OtherCluster},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := NewMachine(start(Committed)).Observe(Round{Self: tt.s}, 0).View()
-			if v.Self != tt.want || v.SelfLast.Kind != tt.s.Kind {
-				t.Errorf("got %v (%v), want %v", v.Self, v.SelfLast.Kind, tt.want)
+			if v.SelfStatus != tt.want || v.SelfProbe.Kind != tt.s.Kind {
+				t.Errorf("got %v (%v), want %v", v.SelfStatus, v.SelfProbe.Kind, tt.want)
 			}
 		})
 	}
@@ -460,7 +460,7 @@ func TestLeftOut(t *testing.T) {
 func TestFormat1Seed(t *testing.T) {
 	s := Start{Nonce: "me", Plan: trio(), State: Committed, ClusterID: "c1"}
 	m := NewMachine(s).Observe(round(etcdAt("b1", "c1", Member{ID: "a1"}), agentAt("c2", "n", Committed)), 0)
-	if v := m.View(); v.Peers[0].Status != Unstarted || v.Peers[1].CommittedToMyRoster || v.ClusterID != "c1" {
+	if v := m.View(); v.Peers[0].Status != ListsMeAsUnstarted || v.Peers[1].CommittedToMyRoster || v.ClusterID != "c1" {
 		t.Errorf("got %+v; want cluster c1, the first peer Unstarted, and the second not committed", v)
 	}
 }
@@ -483,24 +483,24 @@ func TestMachineIsAValue(t *testing.T) {
 
 func TestStatusNames(t *testing.T) {
 	assert.Equal(t, "another run of this member", Duplicate.String())
-	assert.Equal(t, "running, does not list this member", Removed.String())
+	assert.Equal(t, "running, does not list this member", DoesNotListMe.String())
 	assert.True(t, IsReleased.SamePlan())
 	assert.False(t, OtherCluster.SamePlan())
-	assert.True(t, Removed.Etcd())
-	assert.False(t, ThisRun.Etcd())
+	assert.True(t, DoesNotListMe.IsEtcd())
+	assert.False(t, ThisRun.IsEtcd())
 }
 
 // TestPlan: my member, and the others.
 func TestPlan(t *testing.T) {
 	p := trio()
-	p.Self = "b1"
+	p.SelfID = "b1"
 	if got := p.Me(); got.Name != "b" || len(got.PeerURLs) != 1 {
 		t.Errorf("I am %+v", got)
 	}
 	if others := p.Others(); len(others) != 2 || others[0].Name != "a" || others[1].Name != "c" || len(p.Members) != 3 {
 		t.Errorf("the others are %+v", others)
 	}
-	p.Self = "ff"
+	p.SelfID = "ff"
 	if got := p.Me(); got.ID != "ff" || got.Name != "" || len(p.Others()) != 3 {
 		t.Errorf("an outsider is %+v", got)
 	}
@@ -514,7 +514,7 @@ func TestMachineString(t *testing.T) {
 	elsewhere.Answer.Disk = diskX
 	results := []ProbeResult{
 		unreachable("b1"),
-		{Peer: "b1", Kind: Garbage},
+		{PeerID: "b1", Kind: Garbage},
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
 		b, elsewhere, agentAt("b1", "n2", Prepared), proposing(b, all), proposing(b, proposed("other", "nb", "nc")), proposing(b, all[:2]),
 		withDigest(b, "x"), withMember(b, "c2"),
@@ -539,9 +539,9 @@ func TestMachineString(t *testing.T) {
 	texts := make(map[string]string)
 	for _, m := range machines {
 		v, a := m.View(), m.Answer()
-		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.Self, a.Proposal)
+		text := fmt.Append(nil, v.State, v.Disk, v.Roster, v.ClusterID, v.Fresh, v.SelfStatus, a.Proposal)
 		for _, p := range v.Peers {
-			reply := p.Last.Answer
+			reply := p.LastProbe.Answer
 			text = fmt.Append(text, p.Member.ID, p.Status, p.LeftOut, p.Agreed, p.OnPendingSeed, p.CommittedToMyRoster,
 				p.StableList, reply.Nonce, reply.Disk,
 				reply.Proposal, reply.Roster)

@@ -23,7 +23,7 @@ type Member struct {
 // Plan is what all agents must have in common before they can agree.
 type Plan struct {
 	Digest  string
-	Self    string
+	SelfID  string
 	Members []Member // ascending by ID
 	// Content describes the data that the members start with; "" for none.
 	Content string
@@ -31,17 +31,17 @@ type Plan struct {
 
 // Others returns the members of the plan that are not this agent's.
 func (p Plan) Others() []Member {
-	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool { return m.ID == p.Self })
+	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool { return m.ID == p.SelfID })
 }
 
 // Me returns this agent's member.
 func (p Plan) Me() Member {
 	for _, m := range p.Members {
-		if m.ID == p.Self {
+		if m.ID == p.SelfID {
 			return m
 		}
 	}
-	return Member{ID: p.Self}
+	return Member{ID: p.SelfID}
 }
 
 // ProposalEntry is one entry of a proposal. It names the disk and the run that an agent found at a

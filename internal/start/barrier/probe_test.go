@@ -7,8 +7,8 @@ import (
 
 func TestSlowChecksAlternate(t *testing.T) {
 	t.Parallel()
-	awaited := ProbeResult{slowCheck: true, extension: time.Second}
-	idle := ProbeResult{slowCheck: true, reused: true}
+	awaited := ProbeResult{slowCertCheck: true, extension: time.Second}
+	idle := ProbeResult{slowCertCheck: true, reused: true}
 	for _, tt := range []struct {
 		name    string
 		results []ProbeResult
@@ -20,7 +20,7 @@ func TestSlowChecksAlternate(t *testing.T) {
 		{"both connections are reused", []ProbeResult{idle, idle}, false},
 		{"the idle peer admits connections quickly", []ProbeResult{awaited, {reused: true}}, false},
 		{"the awaited peer is only distant", []ProbeResult{{extension: time.Second}, idle}, false},
-		{"the slow check ends within the round", []ProbeResult{{slowCheck: true}, idle}, false},
+		{"the slow check ends within the round", []ProbeResult{{slowCertCheck: true}, idle}, false},
 	} {
 		if got := slowChecksAlternate(tt.results); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)

@@ -43,7 +43,7 @@ func (p *WithdrawalProof) AddRound(v *View, now time.Duration) {
 		if v.Roster.Disk(peer.Member.ID) == "" {
 			continue
 		}
-		answer := &peer.Last.Answer
+		answer := &peer.LastProbe.Answer
 		status := peer.Status
 		if uncommittedWithOtherPlan(peer) {
 			status = IsWaiting
@@ -56,8 +56,8 @@ func (p *WithdrawalProof) AddRound(v *View, now time.Duration) {
 			if uncommitted || answer.Roster.Equal(v.Roster) || slices.Contains(answer.Withdrawn, v.ClusterID) {
 				runs[peer.Member.ID] = answer.Nonce
 			}
-		case Unreachable, Unknown, WrongMember, OtherPlan, IsReleased, OtherCluster,
-			Inconclusive, Unstarted, Started, Removed, ThisRun, Duplicate:
+		case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsReleased, OtherCluster,
+			ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
 			p.FailureReason = peer.Member.Name + " is " + peer.Status.String()
 		}
 	}
@@ -89,7 +89,7 @@ func (p *WithdrawalProof) Holds() bool { return p.proven && p.FailureReason == "
 
 // uncommittedWithOtherPlan reports whether a peer has another plan, and its disk is not committed.
 func uncommittedWithOtherPlan(p *PeerView) bool {
-	return p.Status == OtherPlan && (p.Last.Answer.State == Waiting || p.Last.Answer.State == Prepared)
+	return p.Status == OtherPlan && (p.LastProbe.Answer.State == Waiting || p.LastProbe.Answer.State == Prepared)
 }
 
 // DiskReplaced reports that a disk of the roster is no longer at its member's URL, or that its
@@ -97,7 +97,7 @@ func uncommittedWithOtherPlan(p *PeerView) bool {
 func DiskReplaced(v *View) bool {
 	return slices.ContainsFunc(v.Peers, func(p PeerView) bool {
 		want := v.Roster.Disk(p.Member.ID)
-		otherDisk := p.Status.SamePlan() && p.Last.Answer.Disk != want
+		otherDisk := p.Status.SamePlan() && p.LastProbe.Answer.Disk != want
 		return want != "" && (otherDisk || uncommittedWithOtherPlan(&p))
 	})
 }
@@ -110,8 +110,8 @@ func (p *WithdrawalProof) StillAdvises(v *View, now time.Duration) bool {
 	for i := range v.Peers {
 		peer := &v.Peers[i]
 		disk := v.Roster.Disk(peer.Member.ID)
-		back := disk != "" && peer.Last.Answer.Disk == disk && p.lastRuns[peer.Member.ID] == ""
-		if back || peer.Status == IsReleased || peer.Status.Etcd() {
+		back := disk != "" && peer.LastProbe.Answer.Disk == disk && p.lastRuns[peer.Member.ID] == ""
+		if back || peer.Status == IsReleased || peer.Status.IsEtcd() {
 			return false
 		}
 		unreachable = unreachable || (peer.Status == Unreachable && !peer.LeftOut)
@@ -128,8 +128,8 @@ func (p *WithdrawalProof) Progress() (runs map[string]string, since time.Duratio
 
 // Host is the host of the URL at which the peer was dialled.
 func (p *PeerView) Host() string {
-	if p.Last.URL != "" {
-		return hosturl.Host(p.Last.URL)
+	if p.LastProbe.URL != "" {
+		return hosturl.Host(p.LastProbe.URL)
 	}
 	return hosturl.FirstHost(p.Member.PeerURLs)
 }

@@ -10,7 +10,7 @@ import (
 
 // proofPlan is a plan of the first of the members. Each member's ID is its name.
 func proofPlan(names ...string) Plan {
-	plan := Plan{Self: names[0]}
+	plan := Plan{SelfID: names[0]}
 	for _, name := range names {
 		plan.Members = append(plan.Members, Member{ID: name, Name: name})
 	}
@@ -35,7 +35,7 @@ func TestProof(t *testing.T) {
 	disks := proofRoster(map[string]string{"a": "a", "b": "b", "c": "c", "d": "d", "e": "e"})
 	pending := func(run string) func(*PeerView) {
 		return func(p *PeerView) {
-			p.Status, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks, run
+			p.Status, p.LastProbe.Answer.Roster, p.LastProbe.Answer.Nonce = IsCommitted, disks, run
 		}
 	}
 	is := func(s PeerStatus) func(*PeerView) {
@@ -43,11 +43,11 @@ func TestProof(t *testing.T) {
 	}
 	withdrawn := func(s PeerStatus) func(*PeerView) {
 		return func(p *PeerView) {
-			p.Status, p.Last.Answer.Withdrawn, p.Last.Answer.Nonce = s, []string{"c0ffee"}, run1
+			p.Status, p.LastProbe.Answer.Withdrawn, p.LastProbe.Answer.Nonce = s, []string{"c0ffee"}, run1
 		}
 	}
 	committed := func(p *PeerView) { // to another roster
-		p.Status, p.Last.Answer.Roster, p.Last.Answer.Nonce = IsCommitted, disks[1:], run1
+		p.Status, p.LastProbe.Answer.Roster, p.LastProbe.Answer.Nonce = IsCommitted, disks[1:], run1
 	}
 	look := func(peers map[string]func(*PeerView)) *View {
 		v := &View{Plan: plan, Roster: disks, ClusterID: "c0ffee"}
@@ -103,7 +103,7 @@ func TestProof(t *testing.T) {
 			[]peers{
 				{"b": pending(run1), "c": pending(run1)},
 				{"b": pending(run1), "c": pending(run1)},
-				{"b": pending(run1), "c": pending(run1), "e": is(Unknown)},
+				{"b": pending(run1), "c": pending(run1), "e": is(UnknownProcess)},
 			},
 			time.Second, false, "e is unknown",
 		},
@@ -177,13 +177,13 @@ func TestProof(t *testing.T) {
 			"proven":        {[]peers{enough, enough}, ended, time.Second, true},
 			"too few disks": {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
 			"a disk is back": {
-				[]peers{{}}, peers{"b": func(p *PeerView) { p.Last.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)}, time.Second, false,
+				[]peers{{}}, peers{"b": func(p *PeerView) { p.LastProbe.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)}, time.Second, false,
 			},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
 			"long ago":        {[]peers{enough, enough}, ended, adviceTime, false},
 			"all answer":      {[]peers{enough, enough}, enough, time.Second, false},
 			"one is released": {[]peers{enough, enough}, peers{"b": is(IsReleased), "c": is(Unreachable)}, time.Second, false},
-			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(Inconclusive), "c": is(Unreachable)}, time.Second, false},
+			"an etcd runs":    {[]peers{enough, enough}, peers{"b": is(ListInconclusive), "c": is(Unreachable)}, time.Second, false},
 		} {
 			var p WithdrawalProof
 			now := time.Hour
@@ -227,7 +227,7 @@ func TestDiskReplaced(t *testing.T) {
 		{"another disk is prepared", IsPrepared, proofDisk("c"), true},
 		{"the disk is empty", IsWaiting, "", true},
 	} {
-		peer.Status, peer.Last.Answer.Disk = tt.now, tt.disk
+		peer.Status, peer.LastProbe.Answer.Disk = tt.now, tt.disk
 		v.Peers = []PeerView{peer}
 		if got := DiskReplaced(v); got != tt.want {
 			t.Errorf("%s: got %t", tt.name, got)

@@ -22,10 +22,10 @@ type Caller struct {
 	// PeerURLs are the caller's own URLs, as it reports them. A joining etcd with an empty database
 	// knows its peers only by these.
 	PeerURLs []string
-	// At is the time of its last request, since boot.
-	At time.Duration
-	// Interval is the longest time between two of its requests so far.
-	Interval time.Duration
+	// LastRequestAt is the time of its last request, since boot.
+	LastRequestAt time.Duration
+	// LongestGap is the longest time between two of its requests so far.
+	LongestGap time.Duration
 	// Unverified is set if a trusted CA has signed its certificate, but the lookups for its source address
 	// have not ended. Such a request may prevent a bootstrap, and proves nothing else.
 	Unverified bool
@@ -76,7 +76,7 @@ func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
 	if urls := h.Get("X-PeerURLs"); urls != "" {
 		c.PeerURLs = sanitizeAll(strings.Split(urls, ","))
 	}
-	c.At = b.clock()
+	c.LastRequestAt = b.clock()
 	c.Unverified = unverified
 	key := [3]string{c.From, c.To, c.Cluster}
 	b.mu.Lock()
@@ -89,7 +89,7 @@ func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
 		return
 	}
 	if known {
-		c.Interval = max(last.Interval, c.At-last.At)
+		c.LongestGap = max(last.LongestGap, c.LastRequestAt-last.LastRequestAt)
 	}
 	b.raftClients[key] = c
 	if !known || last.Unverified != unverified {

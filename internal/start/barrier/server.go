@@ -129,7 +129,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		respondBusy(w)
 		return
 	}
-	served := r.URL.Path == Path || content
+	served := r.URL.Path == StatePath || content
 	if !served || r.URL.RawQuery != "" || r.Method != http.MethodGet {
 		http.NotFound(w, r)
 		return

@@ -7,7 +7,7 @@ import (
 )
 
 // RoundTime limits a round of probes of up to roundSize members. A member that accepts the connection may
-// get more time, see View.Extension.
+// get more time, see View.RoundExtension.
 const (
 	RoundTime = 2 * time.Second
 	roundSize = 16
@@ -26,7 +26,7 @@ func (p Plan) RoundTime() time.Duration {
 // always dialed again.
 func (p Plan) connectionAge(m Member, own State) time.Duration {
 	switch {
-	case m.ID == p.Self:
+	case m.ID == p.SelfID:
 		return 0
 	case own == Waiting:
 		return waitingConnectionAge
@@ -65,8 +65,8 @@ const (
 	// raftHoldTime delays the answer to an etcd that uses TLS. etcd dials again as soon as it has its
 	// answer, and so many handshakes would use up a small CPU limit. It gives up after five seconds.
 	raftHoldTime = 3 * time.Second
-	// CallInterval is the longest time between two requests of a running etcd whose lookups succeed.
-	CallInterval = raftHoldTime + dial.LookupTime
+	// MaxRequestGap is the longest time between two requests of a running etcd whose lookups succeed.
+	MaxRequestGap = raftHoldTime + dial.LookupTime
 	// contentTimeout is how long a peer may take for each part of a snapshot.
 	contentTimeout = 30 * time.Second
 )

@@ -47,18 +47,18 @@ func TestCertificateFindings(t *testing.T) {
 			startAt(t, urls, 1, peer)
 			p := me.Round(t.Context()).Peers[0]
 			if want := map[bool]PeerStatus{true: IsWaiting, false: Unreachable}[tt.want == nil]; p.Status != want {
-				t.Errorf("the peer is %v: %s", p.Status, p.Last.Detail)
+				t.Errorf("the peer is %v: %s", p.Status, p.LastProbe.Detail)
 			}
-			if tt.want == nil && len(p.Last.CertFindings) > 0 {
-				t.Errorf("findings: %q", p.Last.CertFindings)
+			if tt.want == nil && len(p.LastProbe.CertFindings) > 0 {
+				t.Errorf("findings: %q", p.LastProbe.CertFindings)
 			}
 			own := peertls.CheckOwnCert(peer, "127.0.0.1", time.Now())
 			if tt.want == nil && len(own) > 0 {
 				t.Errorf("own findings: %q", own)
 			}
 			for _, w := range tt.want {
-				if !strings.Contains(strings.Join(p.Last.CertFindings, "\n"), w) || !strings.Contains(p.Last.Detail, w) {
-					t.Errorf("no %q in %q, detail %s", w, p.Last.CertFindings, p.Last.Detail)
+				if !strings.Contains(strings.Join(p.LastProbe.CertFindings, "\n"), w) || !strings.Contains(p.LastProbe.Detail, w) {
+					t.Errorf("no %q in %q, detail %s", w, p.LastProbe.CertFindings, p.LastProbe.Detail)
 				}
 				if !strings.Contains(strings.Join(own, "\n"), w) {
 					t.Errorf("no %q in its own findings %q", w, own)
@@ -95,8 +95,8 @@ func TestMixedSchemes(t *testing.T) {
 	startAt(t, urls, 1, peertls.Config{})
 	secure := strings.Replace(urls[1], "http:", "https:", 1)
 	p := startAt(t, []string{urls[0], secure}, 0, peertls.Config{}).Round(t.Context()).Peers[0]
-	if p.Status != Unreachable || !strings.Contains(p.Last.Detail, "plain HTTP") {
-		t.Errorf("got %v: %s; want an unreachable peer and a mention of plain HTTP", p.Status, p.Last.Detail)
+	if p.Status != Unreachable || !strings.Contains(p.LastProbe.Detail, "plain HTTP") {
+		t.Errorf("got %v: %s; want an unreachable peer and a mention of plain HTTP", p.Status, p.LastProbe.Detail)
 	}
 }
 

@@ -61,7 +61,7 @@ func progressLevel(s State, key string) int {
 // highest level.
 func (b *Barrier) peerLevel(k *peerState) int {
 	switch {
-	case k.lastProbe.Kind == Etcd, k.committed, slices.Contains(b.machine.Without, k.member.Name):
+	case k.lastProbe.Kind == Etcd, k.committedToMyRoster, slices.Contains(b.machine.Without, k.member.Name):
 		return progressLevel(Released, "-")
 	case k.lastProbe.Kind == Agent:
 		return progressLevel(k.lastProbe.Answer.State, k.lastProbe.proposalKey)

@@ -135,7 +135,7 @@ func (e *expectation) running() (Step, exit.Status, Rule) {
 	if unwanted {
 		return StepRefuse, 42, RuleClusterRuns
 	}
-	if e.in.View.Self == barrier.Duplicate {
+	if e.in.View.SelfStatus == barrier.Duplicate {
 		return e.wait(34, RuleDuplicateAgent)
 	}
 	if !r.Polled {
@@ -216,7 +216,7 @@ func (e *expectation) joining() (Step, exit.Status, Rule) {
 	in, r := e.in, &e.in.Running
 	switch {
 	case in.Discovered == DiscoveredUnasked:
-		return StepFind, 0, RuleDiscover
+		return StepDiscover, 0, RuleDiscover
 	case in.Discovered == DiscoveredAsOther:
 		return StepRefuse, 43, RuleForeignDisk
 	case !in.PeersAsked:

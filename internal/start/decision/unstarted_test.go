@@ -26,7 +26,7 @@ func TestAddedByHand(t *testing.T) {
 		return func(host, list string) barrier.PeerView {
 			return barrier.PeerView{
 				Member: barrier.Member{PeerURLs: hostURLs(host)}, Status: barrier.OtherCluster,
-				Last: barrier.ProbeResult{Kind: barrier.Etcd, URL: hostURLs(host)[0], Members: listOf(list), Log: log, Leader: leads},
+				LastProbe: barrier.ProbeResult{Kind: barrier.Etcd, URL: hostURLs(host)[0], Members: listOf(list), Log: log, Leader: leads},
 			}
 		}
 	}
@@ -36,7 +36,7 @@ func TestAddedByHand(t *testing.T) {
 	unknown := withLog(barrier.LogUnknown, false)
 	stock := func(list ...barrier.PeerView) peers {
 		for i := range list {
-			list[i].Last.ClusterID = stockClusterID(list[i].Last.Members)
+			list[i].LastProbe.ClusterID = stockClusterID(list[i].LastProbe.Members)
 		}
 		return list
 	}

@@ -25,7 +25,7 @@ func certificateProblem(cause barrier.Cause) (problem, hint string) {
 // badCertificate is about a peer whose certificate etcd on this node would refuse.
 func badCertificate(cause barrier.Cause, detail string) Finding {
 	problem, hint := certificateProblem(cause)
-	return Finding{rank: mistake, cause: "the certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
+	return Finding{rank: rankMistake, headlineFormat: "the certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
 }
 
 // tlsFinding is about a peer with which the handshake fails.
@@ -34,12 +34,12 @@ func tlsFinding(r *barrier.ProbeResult) Finding {
 	case barrier.RefusesOwnCert:
 		_, hint := certificateProblem(r.Cause)
 		return Finding{
-			rank: mistake, cause: "this node's peer certificate is refused by %s",
+			rank: rankMistake, headlineFormat: "this node's peer certificate is refused by %s",
 			problem: "refuses this node's certificate", example: r.Detail, hint: hint,
 		}
 	case barrier.NoCommonTLS:
 		return Finding{
-			rank: mistake, cause: "the TLS handshake with %s fails", problem: "no TLS in common: " + r.Detail,
+			rank: rankMistake, headlineFormat: "the TLS handshake with %s fails", problem: "no TLS in common: " + r.Detail,
 			hint: "compare cipher-suites, tls-min-version and tls-max-version on the nodes",
 		}
 	case barrier.BadCert, barrier.Trusted:
@@ -50,15 +50,15 @@ func tlsFinding(r *barrier.ProbeResult) Finding {
 // ownTLSFinding is about a handshake that fails at this node's own peer URL.
 func ownTLSFinding(r *barrier.ProbeResult) Finding {
 	problem, hint := certificateProblem(r.Cause)
-	return Finding{rank: mistake, cause: "this node's peer certificate " + problem, problem: "bad certificate", example: r.Detail, hint: hint}
+	return Finding{rank: rankMistake, headlineFormat: "this node's peer certificate " + problem, problem: "bad certificate", example: r.Detail, hint: hint}
 }
 
-// refusedHere is about a peer whose requests get no answer, because etcd would refuse its certificate,
+// refusedCallerFinding is about a peer whose requests get no answer, because etcd would refuse its certificate,
 // or because that is not known yet.
-func refusedHere(p *barrier.PeerView) Finding {
+func refusedCallerFinding(p *barrier.PeerView) Finding {
 	if p.RefusalCause == barrier.CauseLookupExpired {
 		return Finding{
-			rank: absent, cause: "this node's name servers do not answer for %s",
+			rank: rankAbsent, headlineFormat: "this node's name servers do not answer for %s",
 			problem: "its certificate cannot be checked yet", example: p.RefusalReason, hint: nameServersHint,
 		}
 	}
@@ -73,17 +73,17 @@ func CertificateWarnings(peers []barrier.PeerView) []exit.Message {
 	var groups []group
 	for i := range peers {
 		p := &peers[i]
-		if p.Last.Trust == barrier.BadCert || p.Last.Trust == barrier.RefusesOwnCert {
-			groups = addFinding(groups, tlsFinding(&p.Last), p)
+		if p.LastProbe.Trust == barrier.BadCert || p.LastProbe.Trust == barrier.RefusesOwnCert {
+			groups = addFinding(groups, tlsFinding(&p.LastProbe), p)
 		}
 		if p.RefusalReason != "" && p.RefusalCause != barrier.CauseLookupExpired {
-			groups = addFinding(groups, refusedHere(p), p)
+			groups = addFinding(groups, refusedCallerFinding(p), p)
 		}
 	}
 	var warnings []exit.Message
 	for i := range groups {
 		g := &groups[i]
-		warnings = append(warnings, exit.Message{Msg: g.causeFor("a peer"), Details: []string{g.detail()}, Hints: []string{g.hint}})
+		warnings = append(warnings, exit.Message{Msg: g.headlineFor("a peer"), Details: []string{g.detail()}, Hints: []string{g.hint}})
 	}
 	return warnings
 }

@@ -21,8 +21,8 @@ type evidence struct {
 	peers  []barrier.PeerView // the awaited peers or, for a directory with data, the running ones
 	groups []group            // the findings of a wait, the likeliest first
 
-	stored, wanted seed.Member // this member according to its data, and according to discovery
-	newList        bool        // the settings list the members of this pod's namespace
+	stored, wanted         seed.Member // this member according to its data, and according to discovery
+	listNamesThisNamespace bool        // the settings list the members of this pod's namespace
 
 	path string // a file that cannot be written
 	err  error  // why it cannot
@@ -45,13 +45,13 @@ func inPod(e *evidence) bool { return e.Pod }
 
 // ownPodUnpublished reports that this pod's own name does not resolve.
 func ownPodUnpublished(e *evidence) bool {
-	return e.Pod && e.View.SelfLast.Cause == barrier.CauseDNS && !e.hasContact()
+	return e.Pod && e.View.SelfProbe.Cause == barrier.CauseDNS && !e.hasContact()
 }
 
 // ownListenerRefuses reports that this pod listens, but can connect neither to itself nor to a peer.
 func ownListenerRefuses(e *evidence) bool {
 	listens := e.BarrierAge > 0 && !e.Dry
-	return e.Pod && listens && e.View.SelfLast.Cause == barrier.CauseConnectionRefused && !e.hasContact()
+	return e.Pod && listens && e.View.SelfProbe.Cause == barrier.CauseConnectionRefused && !e.hasContact()
 }
 
 // ownPodCutOff reports that this pod cannot even reach itself, so a missing answer shows nothing about a peer.
@@ -59,7 +59,7 @@ func ownPodCutOff(e *evidence) bool { return ownPodUnpublished(e) || ownListener
 
 // meshIntercepts reports that connections are cut, as when they are redirected to a sidecar.
 func meshIntercepts(e *evidence) bool {
-	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.Last.Cause == barrier.CauseConnectionCut })
+	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.LastProbe.Cause == barrier.CauseConnectionCut })
 }
 
 // hasContact reports that a peer has answered this node, or has connected to it.
@@ -83,7 +83,7 @@ func onlyLaterPodsMissing(e *evidence) bool {
 // podExists reports that an unreachable pod has an address, so Kubernetes has created it.
 func podExists(e *evidence) bool {
 	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool {
-		return unreachable(&p) && (p.Contacted || p.Last.Cause != barrier.CauseDNS)
+		return unreachable(&p) && (p.Contacted || p.LastProbe.Cause != barrier.CauseDNS)
 	})
 }
 
@@ -99,17 +99,17 @@ func ordinal(name string) int {
 
 // minorityMayBeLeftOut reports that some peers show no sign of life, and that --without can take more names.
 func minorityMayBeLeftOut(e *evidence) bool {
-	return e.Recovery == nil && len(e.missing()) > 0 && len(e.Without) < e.minority()
+	return e.Recovery == nil && len(e.missingPeers()) > 0 && len(e.Without) < e.maxLeftOut()
 }
 
-// missing returns the awaited peers that neither answer nor connect. An expired lookup does not show that.
-func (e *evidence) missing() []barrier.PeerView {
+// missingPeers returns the awaited peers that neither answer nor connect. An expired lookup does not show that.
+func (e *evidence) missingPeers() []barrier.PeerView {
 	return slices.DeleteFunc(slices.Clone(e.peers), func(p barrier.PeerView) bool {
-		return !unreachable(&p) || p.Contacted || p.Last.Cause == barrier.CauseLookupExpired || p.Last.Cause == barrier.CausePeerLookup
+		return !unreachable(&p) || p.Contacted || p.LastProbe.Cause == barrier.CauseLookupExpired || p.LastProbe.Cause == barrier.CausePeerLookup
 	})
 }
 
-func (e *evidence) minority() int { return (len(e.Plan.Members) - 1) / 2 }
+func (e *evidence) maxLeftOut() int { return (len(e.Plan.Members) - 1) / 2 }
 
 // otherMemberAnswers reports that a voter's client URL leads to another member.
 func otherMemberAnswers(e *evidence) bool {
@@ -146,7 +146,7 @@ func foundByName(e *evidence) bool { return e.SelfName != "" || e.FromInitialClu
 
 func foundByAddress(e *evidence) bool { return !foundByName(e) }
 
-func hasNewList(e *evidence) bool { return e.newList }
+func listNamesThisNamespace(e *evidence) bool { return e.listNamesThisNamespace }
 
 func clusterRuns(e *evidence) bool { return len(e.peers) > 0 }
 

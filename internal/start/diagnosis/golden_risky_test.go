@@ -45,7 +45,7 @@ func riskySituations(t *testing.T) []situation {
 			single := f.etcd("b")
 			single.URL = single.Members[0].PeerURLs[0]
 			single.Members[0].PeerURLs = []string{etcdconf.DefaultPeerURL}
-			f.Own.Answers = []barrier.EtcdAnswer{{ProbeResult: single}}
+			f.Ownership.Answers = []barrier.EtcdAnswer{{ProbeResult: single}}
 			return f.Refusal(decision.Outcome{Rule: decision.RuleUnrelatedCluster, Status: exit.Unsafe})
 		}}
 	}
@@ -56,17 +56,17 @@ func riskySituations(t *testing.T) []situation {
 		alone("a removed member with a list of one", decision.RuleRemovedDisk, exit.Foreign),
 		besideLocalhost("a single member at localhost", "http://a.example.org:2380"),
 		besideLocalhost("a single member at localhost, on this host", "http://localhost:22380"),
-		{"a list of one with the size three", func(*Facts) error { return listOfOne.CheckInitialAlone(3) }},
+		{"a list of one with the size three", func(*Facts) error { return listOfOne.CheckInitialClusterAlone(3) }},
 		{"a size below the snapshot's", func(f *Facts) error { return RestoreSizeDiffers(2, f.Plan.Members, f.Plan.Members) }},
 		{"verify on a removed member", func(*Facts) error {
 			return CheckStartable(&seed.State{Kind: seed.Valid, DataDir: "/data", MemberID: 0xa, ClusterID: 0xc9, Removed: []types.ID{0xa}})
 		}},
 		{"a snapshot has stayed set, and another member is down", func(f *Facts) error {
-			f.Restoring = true
+			f.HasNamedSnapshot = true
 			return f.after(probes{"b": f.etcd("a", "b", "c")})
 		}},
 		{"a snapshot has stayed set beside a quorum", func(f *Facts) error {
-			f.Restoring = true
+			f.HasNamedSnapshot = true
 			return f.after(probes{"b": f.etcd("a", "b", "c"), "c": f.etcd("a", "b", "c")})
 		}},
 		{"a recovery beside another cluster", func(f *Facts) error {

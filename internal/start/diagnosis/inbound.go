@@ -21,7 +21,7 @@ func (f *Facts) inboundBlocked() Finding {
 	if f.FromInitialCluster && !hosturl.IsIP(hosturl.FirstHost(f.Plan.Self.PeerURLs)) { // the peers look this node up first
 		limit += dial.LookupTime
 	}
-	if f.BarrierAge < limit || f.Dry || f.Disk == decision.DiskPendingNoRoster || reached(&f.View) {
+	if f.BarrierAge < limit || f.Dry || f.Disk == decision.DiskPendingNoRoster || ownURLWorksForPeers(&f.View) {
 		return Finding{}
 	}
 	var answering []barrier.PeerView
@@ -29,7 +29,7 @@ func (f *Facts) inboundBlocked() Finding {
 		p := &f.View.Peers[i]
 		switch {
 		case p.LeftOut:
-		case p.Contacted || p.Status.Etcd():
+		case p.Contacted || p.Status.IsEtcd():
 			return Finding{}
 		case p.Status.SamePlan() || p.Status == barrier.OtherPlan:
 			answering = append(answering, *p)
@@ -40,7 +40,7 @@ func (f *Facts) inboundBlocked() Finding {
 	}
 	url := f.Plan.Self.PeerURLs[0]
 	return Finding{
-		rank: blocked, cause: "no peer can connect to this node",
+		rank: rankBlocked, headlineFormat: "no peer can connect to this node",
 		problem: "no peer has connected, although this node reaches " + names(answering),
 		hint:    "check that no firewall on this host drops port " + port(url) + ", and that " + url + " leads here from the other nodes",
 	}

@@ -30,7 +30,7 @@ func (f *Facts) awaitsRestarts(out decision.Outcome) bool {
 	if !f.restoresInPlace() || out.Rule != decision.RuleWaitForPeers {
 		return false
 	}
-	return slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.Last.Kind != barrier.Agent })
+	return slices.ContainsFunc(out.Peers, func(p barrier.PeerView) bool { return p.LastProbe.Kind != barrier.Agent })
 }
 
 // inPlaceFinding reports why a peer does not take part in a restore in place. It returns false if the
@@ -39,20 +39,20 @@ func (f *Facts) inPlaceFinding(p *barrier.PeerView) (Finding, bool) {
 	if p.HiddenEtcd {
 		return f.hiddenEtcdFinding(p), true
 	}
-	if p.Last.Kind != barrier.Agent || p.Status == barrier.WrongMember {
+	if p.LastProbe.Kind != barrier.Agent || p.Status == barrier.WrongMember {
 		return Finding{}, false
 	}
-	answer := &p.Last.Answer
-	found := Finding{rank: mistake, cause: "the request to restore in place differs on %s", hint: sameRequestHint}
+	answer := &p.LastProbe.Answer
+	found := Finding{rank: rankMistake, headlineFormat: "the request to restore in place differs on %s", hint: sameRequestHint}
 	switch position := answer.LogPosition; {
 	case position == nil, position.ClusterToRestore == "":
 		found.problem = "has no request, or ignores it"
 	case position.ClusterToRestore != f.Recovery.Of.String():
 		found.problem = fmt.Sprintf("discards cluster %s, this node %s", position.ClusterToRestore, f.Recovery.Of)
 	case !barrier.SameMembers(answer.Members, f.View.Plan.Members):
-		found = f.otherPlan(answer.Members)
+		found = f.otherPlanFinding(answer.Members)
 	case p.Status == barrier.OtherPlan && answer.Content != f.View.Plan.Content:
-		found.cause = "the snapshot to restore differs on %s"
+		found.headlineFormat = "the snapshot to restore differs on %s"
 		found.problem = "restores " + cmp.Or(answer.Content, "nothing") + ", this node " + f.View.Plan.Content
 		found.hint = "give every member the same --restore-in-place-snapshot, and wait until each has read it"
 	default:
@@ -62,11 +62,11 @@ func (f *Facts) inPlaceFinding(p *barrier.PeerView) (Finding, bool) {
 }
 
 func (f *Facts) hiddenEtcdFinding(p *barrier.PeerView) Finding {
-	if p.Last.ClusterID != f.Recovery.Of.String() {
-		return otherClusterFinding(&p.Last)
+	if p.LastProbe.ClusterID != f.Recovery.Of.String() {
+		return otherClusterFinding(&p.LastProbe)
 	}
 	found := Finding{
-		rank: mistake, cause: "the old cluster still runs on %s", problem: "still runs the old cluster",
+		rank: rankMistake, headlineFormat: "the old cluster still runs on %s", problem: "still runs the old cluster",
 		hint: "to discard all writes since the snapshot, restart every member with the request; to give up, restart this one without it",
 	}
 	if f.Disk == decision.DiskPending {

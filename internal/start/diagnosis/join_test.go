@@ -52,7 +52,7 @@ func TestReplacementUnderAlarm(t *testing.T) {
 // TestRefusalAfterRemoval checks that a run that gives up reports the voter that it has removed.
 func TestRefusalAfterRemoval(t *testing.T) {
 	f := joiningFacts(t, join.Cause{Kind: join.RequestFailed, Err: &etcdclient.Error{Reason: etcdclient.Unhealthy, Err: errors.New("down")}})
-	f.Join.RemovedVoterID, f.Join.OthersLost = 0xabc, []etcdclient.Member{{Name: "c"}}
+	f.Join.RemovedVoterID, f.Join.OtherLostVoters = 0xabc, []etcdclient.Member{{Name: "c"}}
 	text := f.Refusal(decision.Outcome{Rule: decision.RuleRetryable, Status: exit.Disagree}).Error()
 	if !strings.Contains(text, "member abc") || !strings.Contains(text, "start c with --if-running=replace") {
 		t.Errorf("got %q, want the removed member abc and a hint to replace c", text)

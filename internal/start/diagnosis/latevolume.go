@@ -39,7 +39,7 @@ func justBootedTimeout(f *Facts, out decision.Outcome) *exit.Error {
 func dataBesideRestore(f *Facts, _ decision.Outcome) *exit.Error {
 	e := &exit.Error{
 		Reason: exit.ReasonDataInSubdirectory, Msg: "the data directory is empty, but a subdirectory contains the data of an etcd",
-		Details: []string{f.directory(), exit.Detail("data in", strings.Join(f.OtherData, ", "))},
+		Details: []string{f.dataDirDetail(), exit.Detail("data in", strings.Join(f.OtherData, ", "))},
 		Note:    "That data may be newer than the snapshot, so nothing is restored.",
 		Hints: []string{
 			"if that is this member's data, set data-dir to the subdirectory",

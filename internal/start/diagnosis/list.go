@@ -18,7 +18,7 @@ func (f *Facts) membersToJoin(peers []barrier.PeerView) (members []barrier.Membe
 		return nil
 	}
 	for i := range peers {
-		if listed := peers[i].Last.Members; len(listed) > len(members) {
+		if listed := peers[i].LastProbe.Members; len(listed) > len(members) {
 			members = listed
 		}
 	}
@@ -92,5 +92,5 @@ func (f *Facts) listDiffers(running []barrier.Member) bool {
 // lists this node.
 func (f *Facts) listIsStale(running []barrier.Member) bool {
 	entries, _, both := f.compareList(running)
-	return f.listDiffers(running) && 2*both <= entries && f.Own.Basis != decision.ByMajority
+	return f.listDiffers(running) && 2*both <= entries && f.Ownership.Basis != decision.ByMajority
 }

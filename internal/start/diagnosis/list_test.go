@@ -29,7 +29,7 @@ func TestRemovedMemberGetsTheCompleteList(t *testing.T) {
 	f.Etcd.InitialCluster = stale
 	f.Plan = nil
 
-	run := fixcmd.Invocation{Args: strings.Fields("etcdinit exec -- etcd --initial-cluster=" + stale), Then: fixcmd.EtcdStart{Exec: true}}
+	run := fixcmd.Invocation{Args: strings.Fields("etcdinit exec -- etcd --initial-cluster=" + stale), EtcdStart: fixcmd.EtcdStart{Exec: true}}
 	f.Commands.Join = run.Start()
 	if e := removedDisk(f, decision.Outcome{}); !slices.Contains(e.Commands, "etcdinit exec -- etcd --initial-cluster="+complete+" &") {
 		t.Errorf("in a shell: %q", e.Commands)

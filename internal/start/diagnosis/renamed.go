@@ -10,8 +10,8 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
-// Renamed is the warning for a member whose machine has a new name in discovery.
-func (f *Facts) Renamed(discovered []string) exit.Message {
+// RenamedWarning is the warning for a member whose machine has a new name in discovery.
+func (f *Facts) RenamedWarning(discovered []string) exit.Message {
 	s := f.State
 	m := exit.Message{
 		Msg: "discovery has a new name for this machine, so the member starts with its stored peer URL",

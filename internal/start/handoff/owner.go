@@ -25,7 +25,7 @@ func (b *Builder) writeConfig(data []byte) error {
 	case b.Owner != nil:
 		return atomicfile.WriteOwned(b.ConfigOut, data, mode, (*atomicfile.Owner)(b.Owner))
 	case special: // etcd's user may have made a link, and must not get the file behind it.
-	case mode&0o004 == 0 && !b.Exec(): // With exec, etcd runs as root too.
+	case mode&0o004 == 0 && !b.StartsEtcd(): // With exec, etcd runs as root too.
 		// In a container, root may be unable to give a file away. etcd then runs as root, too.
 		if atomicfile.Replace(b.ConfigOut, data, mode, b.configOwner(mode)) == nil {
 			return nil

@@ -27,7 +27,7 @@ func (b *Builder) clientHost(stored string) string {
 // discoveredClientURLs returns the client URLs of this node's entry. A copy that still asks the original's source
 // can match the original's entry by a setting, so that entry's names count only with an address of this pod.
 func (b *Builder) discoveredClientURLs() []string {
-	entry := b.Found.Peer()
+	entry := b.Found.SelfPeer()
 	pod := b.Discovery.ReadPod()
 	if pod.InOtherNamespace(entry.Host) && !overlap(entry.Addrs, pod.Addrs) {
 		return b.withClientHosts(entry.ClientURLs)

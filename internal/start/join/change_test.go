@@ -50,8 +50,8 @@ func (c refusing) AddLearner(context.Context, []string) (etcdclient.Member, etcd
 // A change that has failed is not reported as done. Its error is kept for the next poll, and ends the
 // run only if waiting cannot help.
 func TestFailedChange(t *testing.T) {
-	confirmOwn := func(a *testNode) (bool, error) { return a.ConfirmOwn(t.Context(), a.in) }
-	removeOwn := func(a *testNode) (bool, error) { return a.RemoveOwn(t.Context(), "") }
+	confirmOwn := func(a *testNode) (bool, error) { return a.ConfirmOwnEntry(t.Context(), a.in) }
+	removeOwn := func(a *testNode) (bool, error) { return a.RemoveOwnEntry(t.Context(), "") }
 	removeLearner := func(a *testNode) (bool, error) { return false, a.RemoveDeadLearner(t.Context(), a.in) }
 	addLearner := func(a *testNode) (bool, error) {
 		joined, err := a.AddLearner(t.Context(), a.in, a.in.Plan.Self.PeerURLs)

@@ -49,7 +49,7 @@ func TestTrafficAfterTheLastPollPreventsRemoval(t *testing.T) {
 
 				time.Sleep(38 * time.Second)
 				f.Contacts = tt.afterRound
-				confirmed, err := a.ConfirmOwn(t.Context(), a.in)
+				confirmed, err := a.ConfirmOwnEntry(t.Context(), a.in)
 				require.NoError(t, err)
 				assert.Equal(t, tt.want, a.Cause.Kind)
 				require.Equal(t, tt.want == GracePeriod, confirmed)
@@ -73,7 +73,7 @@ func TestLearnerIsConfirmedWithoutTraffic(t *testing.T) {
 	f.Agreeing = 2
 	f.Contacts = nil
 	require.Equal(t, decision.StartedLearner, a.poll(t).OwnEntry)
-	confirmed, err := a.ConfirmOwn(t.Context(), a.in)
+	confirmed, err := a.ConfirmOwnEntry(t.Context(), a.in)
 	require.NoError(t, err)
 	assert.True(t, confirmed)
 }

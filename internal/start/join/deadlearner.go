@@ -58,7 +58,7 @@ func (t *Tracker) findDeadLearner(ctx context.Context) {
 func (t *Tracker) isUnreachable(ctx context.Context, m *etcdclient.Member) bool {
 	for i := range t.node.View.Peers {
 		if p := &t.node.View.Peers[i]; hosturl.Same(p.Member.PeerURLs, m.PeerURLs) {
-			if p.Status != barrier.Unreachable || p.Last.Busy || p.OneWay || p.Contacted {
+			if p.Status != barrier.Unreachable || p.LastProbe.Busy || p.OneWay || p.Contacted {
 				return false
 			}
 			_, err := t.askStatus(ctx, *m)

@@ -8,7 +8,7 @@ import (
 
 // OwnEntry returns the listed member that has exactly the peer URLs of self, and its kind.
 func OwnEntry(list etcdclient.List, self seed.Member) (etcdclient.Member, decision.Entry) {
-	return entryOf(list.Of(self.PeerURLs))
+	return entryOf(list.ByPeerURLs(self.PeerURLs))
 }
 
 // entryOf classifies a member. An added member counts as started once its etcd has published a name or

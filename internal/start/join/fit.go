@@ -64,7 +64,7 @@ func (t *Tracker) checkVersion(ctx context.Context) {
 	case t.VersionUnknown:
 		cause = t.checkUnknownVersion(ctx)
 	case n.EtcdVersion != "":
-		cause = t.wrongVersion(ctx)
+		cause = t.checkKnownVersion(ctx)
 	}
 	if cause.Exists() {
 		t.Running.WrongVersion = true
@@ -89,9 +89,9 @@ func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
 	return Cause{}
 }
 
-// wrongVersion checks that the etcd here can join. It asks all voters: they differ during an
+// checkKnownVersion checks that the etcd here can join. It asks all voters: they differ during an
 // upgrade, and in its first seconds a member of any minor reports the format of 3.5.
-func (t *Tracker) wrongVersion(ctx context.Context) Cause {
+func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 	var member etcdclient.Member
 	var oldest etcdclient.Status
 	answered := 0
@@ -120,14 +120,14 @@ func (t *Tracker) wrongVersion(ctx context.Context) Cause {
 	case here.Minor() > there.Minor()+1:
 		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
 	case here.RefusesV2Keys() && there.HasV2API() && !t.node.Etcd.SkipsV2Check():
-		return t.v2Keys(ctx)
+		return t.checkV2Keys(ctx)
 	}
 	return Cause{}
 }
 
-// v2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
+// checkV2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
 // It finds such keys only on members that serve the v2 API.
-func (t *Tracker) v2Keys(ctx context.Context) Cause {
+func (t *Tracker) checkV2Keys(ctx context.Context) Cause {
 	for m := range t.voterStatuses(ctx) {
 		for _, endpoint := range etcdclient.TLSFirst(etcdclient.EndpointsOf(m)) {
 			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {

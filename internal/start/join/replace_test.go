@@ -104,14 +104,14 @@ func TestRemovalBesideLostVoter(t *testing.T) {
 	for agreeing, want := range []bool{false, false, false, true} {
 		c.ChangeErr, c.fake.Agreeing = nil, agreeing
 		c.pollAfter(t, 0)
-		if got, err := c.ConfirmOwn(t.Context(), c.in); got != want || err != nil {
+		if got, err := c.ConfirmOwnEntry(t.Context(), c.in); got != want || err != nil {
 			t.Fatalf("%d voters agree: confirmed %t, %v", agreeing, got, err)
 		}
 	}
 	if slices.Contains(c.Endpoints, "http://e:2379") {
 		t.Errorf("the lost voter is asked: %v", c.Endpoints)
 	}
-	_, err := c.RemoveOwn(t.Context(), decision.RuleReplaceLostVoter)
+	_, err := c.RemoveOwnEntry(t.Context(), decision.RuleReplaceLostVoter)
 	if err != nil || !slices.Equal(c.fake.Removed, []types.ID{clustertest.LearnerID}) {
 		t.Fatalf("removed %v: %v", c.fake.Removed, err)
 	}
@@ -147,7 +147,7 @@ func TestSlowPolls(t *testing.T) {
 					return nil
 				}
 				c.poll(t)
-				got := c.Expire(c.now)
+				got := c.ExpirePoll(c.now)
 				if logged := len(logs.TakeAll()) == 1; got != tt.expired[i] || logged != got || c.Running.Polled == got {
 					t.Errorf("poll %d: expired %t, logged %t, %+v", i, got, logged, c.Running)
 				}
@@ -161,7 +161,7 @@ func TestWildcardClientURLs(t *testing.T) {
 	a, _ := lostVoter(t)
 	wildcard := []string{"http://0.0.0.0:2379"}
 	a.in.Disk = decision.DiskJoining
-	a.in.View.Peers = []barrier.PeerView{{Last: barrier.ProbeResult{
+	a.in.View.Peers = []barrier.PeerView{{LastProbe: barrier.ProbeResult{
 		Members: []barrier.Member{{PeerURLs: []string{"http://a:2380"}, ClientURLs: wildcard}},
 	}}}
 	a.in.State.Members = []etcdclient.Member{{ID: 2, PeerURLs: []string{"http://b:2380"}, ClientURLs: wildcard}}

@@ -19,7 +19,7 @@ func TestEndpointsOfBareName(t *testing.T) {
 	a, _ := lostVoter(t)
 	voter := barrier.Member{PeerURLs: []string{"http://etcd-0.etcd:2380"}, ClientURLs: []string{"http://etcd-0:2379"}}
 	a.node = a.in
-	a.node.View.Peers = []barrier.PeerView{{Member: voter, Last: barrier.ProbeResult{Members: []barrier.Member{voter}}}}
+	a.node.View.Peers = []barrier.PeerView{{Member: voter, LastProbe: barrier.ProbeResult{Members: []barrier.Member{voter}}}}
 	want := []string{"http://etcd-0.etcd:2379", "http://etcd-0:2379"}
 	if got := a.endpoints(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -52,7 +52,7 @@ func TestIsRecent(t *testing.T) {
 		{"held requests after lookups of ten seconds", 13 * s, 14 * s, true},
 		{"a member that was down once", time.Hour, 16 * s, false},
 	} {
-		if got := isRecent(barrier.Caller{At: time.Minute, Interval: tt.interval}, time.Minute+tt.age); got != tt.want {
+		if got := isRecent(barrier.Caller{LastRequestAt: time.Minute, LongestGap: tt.interval}, time.Minute+tt.age); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
@@ -71,7 +71,7 @@ func (c routedCluster) Peers(_ context.Context, endpoint string) (map[types.ID]e
 		return nil, errors.New("no metrics")
 	}
 	page := map[types.ID]etcdclient.Contact{clustertest.LearnerID: {Received: uint64(id)}}
-	page[id] = etcdclient.Contact{Self: true}
+	page[id] = etcdclient.Contact{IsReporter: true}
 	return page, nil
 }
 

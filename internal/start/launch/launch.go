@@ -53,7 +53,7 @@ func (p Program) Exec(ctx context.Context) error {
 func (p Program) Become(ctx context.Context, cfg agent.Config, r *agent.Result) error {
 	resolved := cfg.Handoff.ConfigOut
 	if resolved == "" && cfg.Etcd.File != "" {
-		data, err := cfg.Etcd.Resolved(r.Handoff)
+		data, err := cfg.Etcd.ResolvedFile(r.Handoff)
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func (p Program) Become(ctx context.Context, cfg agent.Config, r *agent.Result) 
 			return err
 		}
 	}
-	argv, env, err := cfg.Etcd.Exec(r.Handoff, p.Command, withoutCredentials(p.Environ), resolved)
+	argv, env, err := cfg.Etcd.ArgsAndEnviron(r.Handoff, p.Command, withoutCredentials(p.Environ), resolved)
 	if err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func (u Unchecked) CheckEmptyDisk(ctx context.Context) error {
 	if err := volume.Await(ctx, etcd, u.Marker, u.Timeout, u.OnWait); err != nil {
 		return err
 	}
-	mistake := cmp.Or(etcd.Objections.Refusal(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
+	mistake := cmp.Or(etcd.Objections.RefusalAtLeast(etcdconf.Misleading), agent.CheckIgnoredDataDir(etcd))
 	if mistake == nil && u.EmptyDiskSetting == "" {
 		return nil
 	}

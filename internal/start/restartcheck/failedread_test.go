@@ -19,7 +19,7 @@ func TestRealMembersAreUnknownAfterAFailedRead(t *testing.T) {
 	// No system call can follow a link to such a long name.
 	require.NoError(t, os.Symlink(strings.Repeat("x", 300), filepath.Join(state.DataDir, "member")))
 
-	members, err := realMembers(state)
+	members, err := membersKnownToRaft(state)
 
 	assert.Equal(t, exit.Write, exit.Of(err))
 	assert.Equal(t, state.Members, members)

@@ -62,7 +62,7 @@ func TestFollowsPeersBump(t *testing.T) {
 func viewOfB(withoutA bool) *barrier.View {
 	members := []barrier.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
 	return &barrier.View{
-		Plan:  barrier.Plan{Self: "b", Members: members},
+		Plan:  barrier.Plan{SelfID: "b", Members: members},
 		Peers: []barrier.PeerView{{Member: members[0], LeftOut: withoutA}, {Member: members[2]}},
 	}
 }
@@ -96,7 +96,7 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 		"an earlier release is older": {answers{"a": announces(older, "")}, false, ""},
 		"an earlier release follows":  {answers{"c": announces(newer, "")}, false, ""},
 	} {
-		if got := tt.heard.followed(viewOfB(tt.withoutA), snapshot.Offer{Name: own}); got != tt.want {
+		if got := tt.heard.peerChoiceToFollow(viewOfB(tt.withoutA), snapshot.Offer{Name: own}); got != tt.want {
 			t.Errorf("%s: follows %q, want %q", name, got, tt.want)
 		}
 	}
@@ -105,16 +105,16 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 // TestAnnouncesWhatItRestores: an earlier release follows the field Snapshot, and knows no other.
 func TestAnnouncesWhatItRestores(t *testing.T) {
 	t.Parallel()
-	s := State{own: ownChoice{Offer: snapshot.Offer{Name: "a.db", Revision: 5}}, chosen: locationChoice{name: "b.db", followed: true}}
-	if got, want := s.Announced(), (barrier.Restore{Snapshot: "b.db", OwnChoice: "a.db", Revision: 5}); got != want {
+	s := State{own: ownChoice{Offer: snapshot.Offer{Name: "a.db", Revision: 5}}, chosen: locationChoice{name: "b.db", fromPeer: true}}
+	if got, want := s.AnnouncedChoice(), (barrier.Restore{Snapshot: "b.db", OwnChoice: "a.db", Revision: 5}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	s.own = ownChoice{} // it has followed a committed peer
-	if got := s.Announced(); got.Snapshot != "" {
+	if got := s.AnnouncedChoice(); got.Snapshot != "" {
 		t.Errorf("it offers %s, which it does not have", got.Snapshot)
 	}
 	s.staged = &seed.Staged{}
-	if got := s.Announced(); got.Snapshot != "b.db" {
+	if got := s.AnnouncedChoice(); got.Snapshot != "b.db" {
 		t.Errorf("it may commit to b.db, and announces %q", got.Snapshot)
 	}
 }

@@ -5,10 +5,10 @@ import "github.com/etcdinit/etcdinit/internal/start/barrier"
 // MayUseLocation reports whether the snapshot comes from a location, or may still turn out to. It is
 // false for a named file, a recovery, and a cluster that starts empty. It never touches the location.
 func (s *State) MayUseLocation(view *barrier.View) bool {
-	if s.config == nil || s.config.Location == nil || s.single {
+	if s.config == nil || s.config.Location == nil || s.locationIsFile {
 		return false
 	}
-	return s.chosen.name != "" || s.Unread(view)
+	return s.chosen.name != "" || s.SnapshotUnread(view)
 }
 
 // MayStartEmpty reports whether an empty location is allowed, and no snapshot has been found.
@@ -17,8 +17,8 @@ func (s *State) MayStartEmpty() bool {
 	return l != nil && l.AllowEmpty && s.chosen.name == ""
 }
 
-// AwaitVolume announces whether this node waits for its data volume. b may be nil.
-func (s *State) AwaitVolume(waits bool, b *barrier.Barrier) {
+// AnnounceVolumeWait announces whether this node waits for its data volume. b may be nil.
+func (s *State) AnnounceVolumeWait(waits bool, b *barrier.Barrier) {
 	s.awaitsVolume = waits
 	s.announce(b)
 }

@@ -27,7 +27,7 @@ type Origin int
 
 // The origins of the members.
 const (
-	Nobody          Origin = iota // the members are unknown, so no cluster may start
+	UnknownMembers  Origin = iota // the members are unknown, so no cluster may start
 	ListMembers                   // the members are those of initial-cluster
 	SnapshotMembers               // the members are those that the snapshot records
 	OnlyThisNode                  // the list has only this node, and the snapshot gives it no peers
@@ -43,9 +43,9 @@ type Members struct {
 // DescribesNewCluster reports whether initial-cluster has several members and the state "new".
 func (s Settings) DescribesNewCluster() bool { return len(s.List) > 1 && !s.Existing }
 
-// ReadsFirst reports whether the snapshot must be read before the node may propose a cluster. The list
+// ReadsSnapshotFirst reports whether the snapshot must be read before the node may propose a cluster. The list
 // of a new cluster may be years old, too. It needs no snapshot only if --size or a named file confirms it.
-func (s Settings) ReadsFirst() bool {
+func (s Settings) ReadsSnapshotFirst() bool {
 	return !s.DescribesNewCluster() || (s.Size != len(s.List) && !s.NamedFile)
 }
 
@@ -57,7 +57,7 @@ func (s Settings) Members(snapshot Recorded) Members {
 	self := s.indexOfSelf(started)
 	several := len(s.List) > 1
 	listed := Members{Origin: ListMembers, List: s.List, Self: s.Self.Name}
-	all := Distinct(snapshot.Members)
+	all := DistinctVoters(snapshot.Members)
 	hadPeers := len(all) > 1 && s.indexOfSelf(all) >= 0
 	listMayOverrule := !s.Existing || Includes(s.List, started)
 	switch {
@@ -80,7 +80,7 @@ func (s Settings) Members(snapshot Recorded) Members {
 		return Members{Origin: OnlyThisNode, List: s.List, Self: s.Self.Name}
 	}
 	// This node had peers, but they are unknown. It needs a complete list, or --size 1.
-	return Members{Origin: Nobody}
+	return Members{Origin: UnknownMembers}
 }
 
 func (s Settings) indexOfSelf(recorded []seed.Member) int {
@@ -90,13 +90,13 @@ func (s Settings) indexOfSelf(recorded []seed.Member) int {
 	return indexOf(recorded, seed.Member{PeerURLs: []string{etcdconf.DefaultPeerURL}})
 }
 
-// Fit reports whether --size, if it is set, is the number of the members.
-func (s Settings) Fit(m Members) bool { return s.Size == 0 || s.Size == len(m.List) }
+// SizeMatches reports whether --size, if it is set, is the number of the members.
+func (s Settings) SizeMatches(m Members) bool { return s.Size == 0 || s.Size == len(m.List) }
 
-// Distinct turns the members in a database into a list of voters with distinct names and peer URLs.
+// DistinctVoters turns the members in a database into a list of voters with distinct names and peer URLs.
 // A member without a name is named by its ID. A database that etcdctl 3.4 has restored may
 // contain the same peer URL twice.
-func Distinct(stored []seed.Member) peerset.List {
+func DistinctVoters(stored []seed.Member) peerset.List {
 	var members []seed.Member
 	for _, m := range stored {
 		if len(m.PeerURLs) > 0 {

@@ -63,16 +63,16 @@ func TestMembers(t *testing.T) {
 		{"a", isNew, 0, "xyz", 0, OnlyThisNode, "a"},
 		{"a", isNew, 0, "xyz", 1, OnlyThisNode, "a"},
 		{"a", isNew, 0, "", 0, OnlyThisNode, "a"},
-		{"a", existing, 0, "a", 0, Nobody, ""},
-		{"a", existing, 3, "xyz", 0, Nobody, ""},
-		{"a", existing, 0, "", 0, Nobody, ""},
+		{"a", existing, 0, "a", 0, UnknownMembers, ""},
+		{"a", existing, 3, "xyz", 0, UnknownMembers, ""},
+		{"a", existing, 0, "", 0, UnknownMembers, ""},
 		// A member has never started.
 		{"a", existing, 0, "abcD", 0, SnapshotMembers, "abc"},
 		{"abcd", existing, 0, "abcD", 0, SnapshotMembers, "abc"},
 		{"abcd", existing, 0, "Abcd", 0, ListMembers, "abcd"},
 		{"ab", isNew, 0, "aB", 0, ListMembers, "ab"},
-		{"a", isNew, 0, "aB", 0, Nobody, ""},
-		{"a", isNew, 0, "Abc", 0, Nobody, ""},
+		{"a", isNew, 0, "aB", 0, UnknownMembers, ""},
+		{"a", isNew, 0, "Abc", 0, UnknownMembers, ""},
 		{"a", isNew, 1, "aB", 0, ListMembers, "a"},
 	} {
 		s := Settings{List: named(tt.list), Self: named("a")[0], Existing: tt.existing, Size: tt.size}
@@ -87,8 +87,8 @@ func TestMembers(t *testing.T) {
 func TestNamedFileConfirmsOnlyTheListOfANewCluster(t *testing.T) {
 	for existing, want := range map[bool]Origin{false: ListMembers, true: SnapshotMembers} {
 		s := Settings{List: named("ab"), Self: named("a")[0], Existing: existing, NamedFile: true}
-		if got := s.Members(Recorded{Members: named("abc")}); got.Origin != want || s.ReadsFirst() != existing {
-			t.Errorf("existing %t: origin %d, reads first %t", existing, got.Origin, s.ReadsFirst())
+		if got := s.Members(Recorded{Members: named("abc")}); got.Origin != want || s.ReadsSnapshotFirst() != existing {
+			t.Errorf("existing %t: origin %d, reads first %t", existing, got.Origin, s.ReadsSnapshotFirst())
 		}
 	}
 }

@@ -21,9 +21,9 @@ type Recorded struct {
 func (r Recorded) Started() peerset.List {
 	started := slices.DeleteFunc(slices.Clone(r.Members), func(m seed.Member) bool { return !m.Started() })
 	if r.mayLackStarts(started) {
-		return Distinct(r.Members)
+		return DistinctVoters(r.Members)
 	}
-	return Distinct(started)
+	return DistinctVoters(started)
 }
 
 // mayLackStarts reports whether a member without a name may have started nevertheless. Some releases

@@ -14,21 +14,21 @@ const (
 	lookupInterval = time.Minute
 )
 
-// Seen returns the highest revision that this run has seen in the location. It counts even if the
+// HighestSeen returns the highest revision that this run has seen in the location. It counts even if the
 // snapshot is deleted later, or the location fails.
-func (s *State) Seen() snapshot.Highest { return s.seen }
+func (s *State) HighestSeen() snapshot.Highest { return s.highestSeen }
 
 // LookupDue reports whether LookUp must be called before this node is added to a cluster.
 func (s *State) LookupDue() bool {
 	if s.config == nil || s.config.Location == nil {
 		return false
 	}
-	return s.lookedUp.IsZero() || (s.seen.Revision == 0 && time.Since(s.lookedUp) > lookupInterval)
+	return s.lookedUp.IsZero() || (s.highestSeen.Revision == 0 && time.Since(s.lookedUp) > lookupInterval)
 }
 
-// LookUp reads the revision of the location's snapshots for Seen. It writes nothing, and takes at most
+// LookUpRevision reads the revision of the location's snapshots for Seen. It writes nothing, and takes at most
 // LookupTime.
-func (s *State) LookUp(ctx context.Context) error {
+func (s *State) LookUpRevision(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, LookupTime)
 	defer cancel()
 	defer func() { s.lookedUp = time.Now() }()
@@ -40,6 +40,6 @@ func (s *State) LookUp(ctx context.Context) error {
 		return err
 	}
 	highest, err := listing.Highest(ctx)
-	s.seen = s.seen.Max(highest)
+	s.highestSeen = s.highestSeen.Max(highest)
 	return err
 }

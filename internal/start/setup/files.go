@@ -13,9 +13,9 @@ import (
 // mistake that etcd tolerates, unless that may be the reason why the data directory has no member.
 func CheckMemberConfig(etcd *etcdconf.Config) error {
 	if _, err := os.Lstat(filepath.Join(etcd.DataDir, "member")); err == nil {
-		return etcd.Objections.Refusal(etcdconf.Fatal)
+		return etcd.Objections.RefusalAtLeast(etcdconf.Fatal)
 	}
-	return etcd.Objections.Refusal(etcdconf.Misleading)
+	return etcd.Objections.RefusalAtLeast(etcdconf.Misleading)
 }
 
 // Overwrites is the error for an output flag whose path is also the file of another flag.

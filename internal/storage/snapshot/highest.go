@@ -41,7 +41,7 @@ func (l *Listing) Highest(ctx context.Context) (Highest, error) {
 	if l.single {
 		return highest, nil
 	}
-	others, _, err := l.others(ctx, func() {})
+	others, _, err := l.examineOthers(ctx, func() {})
 	for _, c := range others {
 		if c.problem == nil {
 			highest = highest.Max(Highest{Path: l.Path(c.file.Name), Revision: c.revision})

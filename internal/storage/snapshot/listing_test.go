@@ -76,7 +76,7 @@ func TestEachFileOfAnotherProgramIsDatedOnce(t *testing.T) {
 	for i := range files {
 		files[i] = snapstore.Entry{Name: fmt.Sprintf("%04d.log", i), Modified: day(1).Add(time.Duration(i*7919%1000) * time.Second)}
 	}
-	once := testing.AllocsPerRun(1, func() { Written(files[0]) })
+	once := testing.AllocsPerRun(1, func() { WrittenAt(files[0]) })
 	all := testing.AllocsPerRun(1, func() { (&Listing{files: files}).othersByDate() })
 	assert.Less(t, all, 2*once*float64(len(files)))
 	assert.Less(t, once, 40.0)

@@ -50,9 +50,9 @@ func Prefer(offers []Offer, now time.Time) (string, bool) {
 	for i, file := range files {
 		all[i] = candidate{file: file, revision: cmp.Or(revisions[file.Name], highest)} // without a revision, the name decides
 	}
-	best := slices.MinFunc(all, better)
-	taken := Written(best.file)
-	if !taken.IsZero() && slices.ContainsFunc(files, func(f snapstore.Entry) bool { return Written(f).Sub(taken) >= clockError }) {
+	best := slices.MinFunc(all, compareBestFirst)
+	taken := WrittenAt(best.file)
+	if !taken.IsZero() && slices.ContainsFunc(files, func(f snapstore.Entry) bool { return WrittenAt(f).Sub(taken) >= clockTolerance }) {
 		return "", false
 	}
 	return best.file.Name, true

@@ -33,11 +33,11 @@ const (
 // Source is a file, a URL or a location.
 type Source struct {
 	// Name is the path, or the URL without its password and parameters.
-	Name   string
-	place  string
-	client *http.Client // nil: a file or a location
-	at     snapstore.Location
-	stores []snapstore.Store // of at and of its parent; nil before the first listing
+	Name      string
+	rawText   string
+	webClient *http.Client // nil: a file or a location
+	location  snapstore.Location
+	stores    []snapstore.Store // of at and of its parent; nil before the first listing
 	// maxPause is the longest wait before the next attempt of a download. 0 is the default.
 	maxPause time.Duration
 	// OnRetry, if not nil, is called with the reason before a stream is requested again. If it
@@ -59,7 +59,7 @@ func Parse(place string) (*Source, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &Source{Name: at.String(), place: place, at: at}, nil
+		return &Source{Name: at.String(), rawText: place, location: at}, nil
 	}
 	u, err := url.Parse(place)
 	if err != nil && (strings.HasPrefix(place, "http://") || strings.HasPrefix(place, "https://")) { // err may show a password
@@ -74,22 +74,22 @@ func Parse(place string) (*Source, error) {
 		return Local(u.Path), nil
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // it is one, as net/http documents
-		return &Source{Name: hosturl.Shown(*u), place: place, client: newClient(transport)}, nil
+		return &Source{Name: hosturl.Shown(*u), rawText: place, webClient: newClient(transport)}, nil
 	}
 	return nil, fmt.Errorf("%s: want a path, or a URL with s3, file, http or https", hosturl.Shown(*u))
 }
 
 // Local is a file or a directory on this host.
 func Local(path string) *Source {
-	return &Source{Name: path, place: path, at: snapstore.Location{Dir: path}}
+	return &Source{Name: path, rawText: path, location: snapstore.Location{Dir: path}}
 }
 
 // Path is the path or the s3:// URL of a file in the location.
-func (s *Source) Path(name string) string { return s.at.Join(name) }
+func (s *Source) Path(name string) string { return s.location.Join(name) }
 
 // At is a snapshot that another member has or is making, with its own transport.
 func At(name, place string, transport http.RoundTripper) *Source {
-	return &Source{Name: name, place: place, client: newClient(transport), maxPause: peerPause}
+	return &Source{Name: name, rawText: place, webClient: newClient(transport), maxPause: peerPause}
 }
 
 func newClient(transport http.RoundTripper) *http.Client {
@@ -123,7 +123,7 @@ func isPlainFile(place string) bool {
 }
 
 func (s *Source) openRaw(ctx context.Context) (io.ReadCloser, int64, time.Time, error) {
-	if s.client == nil {
+	if s.webClient == nil {
 		return s.openFile(ctx)
 	}
 	d := &download{Source: s, size: -1, closedAt: -1}
@@ -136,8 +136,8 @@ func (s *Source) openFile(ctx context.Context) (io.ReadCloser, int64, time.Time,
 		file *os.File
 		info fs.FileInfo
 	}
-	o, err := snapstore.Guard(ctx, s.S3, "read", s.place, func(context.Context, *stall.Detector) (o opened, err error) {
-		o.file, o.info, err = openRegular(s.place)
+	o, err := snapstore.Guard(ctx, s.S3, "read", s.rawText, func(context.Context, *stall.Detector) (o opened, err error) {
+		o.file, o.info, err = openRegular(s.rawText)
 		return o, err
 	})
 	if err != nil {

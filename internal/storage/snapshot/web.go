@@ -76,7 +76,7 @@ func (d *download) Close() error { return d.body.Close() }
 
 // request sends one request. An error that is not an *exit.Error may be temporary.
 func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.place, http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.rawText, http.NoBody)
 	if err != nil {
 		return nil, &exit.Error{
 			Status: exit.Config, Reason: exit.ReasonSnapshotMissing, Msg: "the snapshot's address is not a valid URL", Err: hosturl.Cause(err),
@@ -86,7 +86,7 @@ func (d *download) request(ctx context.Context, offset int64) (io.ReadCloser, er
 	if offset > 0 {
 		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	client := *d.client
+	client := *d.webClient
 	client.Transport = stall.Transport{Next: client.Transport, Limit: d.S3.StallLimit()}
 	resp, err := client.Do(req)
 	if err != nil {

@@ -30,9 +30,9 @@ type Log struct {
 	FirstIndex uint64
 	// Pristine means that the log is exactly what Write makes, so no etcd has voted on it.
 	Pristine bool
-	// Bare means that the log is exactly what WriteEmpty makes for a joining member, so its etcd has
+	// EmptyAsSeeded means that the log is exactly what WriteEmpty makes for a joining member, so its etcd has
 	// accepted nothing yet.
-	Bare bool
+	EmptyAsSeeded bool
 	// Copied means that the log is exactly what WriteFrom makes, so no etcd has accepted anything on
 	// it.
 	Copied bool
@@ -40,20 +40,20 @@ type Log struct {
 	JustRestored bool
 	// RestoredBy34 means that the log begins with a restore by etcdctl 3.4 or older, which records no voters.
 	RestoredBy34 bool
-	// Bootstrap holds the members of the log's first configuration changes.
-	Bootstrap []*membership.Member
-	// Whole means that every record was read, so Last and Commit are those of the log.
-	Whole bool
-	Last  uint64 // index of the last entry or valid snapshot record
+	// BootstrapMembers holds the members of the log's first configuration changes.
+	BootstrapMembers []*membership.Member
+	// ReadToEnd means that every record was read, so Last and Commit are those of the log.
+	ReadToEnd bool
+	LastIndex uint64 // index of the last entry or valid snapshot record
 	// LastTerm is its term.
 	LastTerm uint64
 	Commit   uint64
 	// Snapshots are the snapshot records that the log's commit index covers,
 	// as the names of their .snap files (Check and Replay only).
 	Snapshots []string
-	// FromDatabase means that the log lacks the data with which the member started, because its
+	// StartsFromDatabase means that the log lacks the data with which the member started, because its
 	// database was restored or copied from another member (Check and Replay only).
-	FromDatabase bool
+	StartsFromDatabase bool
 	// Skips means that a snapshot from the leader has taken the place of some entries (Check and Replay only).
 	Skips bool
 	// Members and Removed are the result of the committed entries (Replay only).
@@ -212,7 +212,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 				t.finish(l)
 				untouched := l.FirstIndex == 0 && errors.Is(err, io.EOF)
 				l.Pristine = untouched && t.pristine()
-				l.Bare = untouched && t.bare()
+				l.EmptyAsSeeded = untouched && t.bare()
 				l.Copied = untouched && t.copied()
 				l.JustRestored = untouched && t.justRestored()
 			}
@@ -225,7 +225,7 @@ func (l *Log) follow(dec wal.Decoder, path string, only bool) error {
 			return fmt.Errorf("%s: record before offset %d: %w", path, dec.LastOffset(), err)
 		}
 	}
-	l.Bootstrap = t.bootstrap
+	l.BootstrapMembers = t.bootstrap
 	l.RestoredBy34 = t.restored != nil && len(t.restored.GetConfState().GetVoters()) == 0
 	return nil
 }
@@ -424,19 +424,19 @@ func (t *track) bare() bool {
 
 // finish gives l the result after the last record.
 func (t *track) finish(l *Log) {
-	l.Whole = true
+	l.ReadToEnd = true
 	l.Snapshots = nil
-	l.Last, l.LastTerm = t.last, t.lastTerm
-	l.FromDatabase = t.fromDatabase()
+	l.LastIndex, l.LastTerm = t.last, t.lastTerm
+	l.StartsFromDatabase = t.fromDatabase()
 	l.Skips = t.skips
 	l.Commit = t.state.GetCommit()
 	for _, s := range t.snapshots {
 		if s.GetIndex() == 0 || s.GetIndex() > l.Commit { // etcd ignores a record above the commit index
 			continue
 		}
-		l.Snapshots = append(l.Snapshots, Snapshot{Term: s.GetTerm(), Index: s.GetIndex()}.File())
-		if s.GetIndex() >= l.Last {
-			l.Last, l.LastTerm = s.GetIndex(), s.GetTerm()
+		l.Snapshots = append(l.Snapshots, Snapshot{Term: s.GetTerm(), Index: s.GetIndex()}.SnapFileName())
+		if s.GetIndex() >= l.LastIndex {
+			l.LastIndex, l.LastTerm = s.GetIndex(), s.GetTerm()
 		}
 	}
 }

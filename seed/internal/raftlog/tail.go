@@ -15,19 +15,19 @@ const keptSnapshots = 64
 // Snapshot is the position in a snapshot record.
 type Snapshot struct{ Term, Index uint64 }
 
-// File is the name of the snapshot's .snap file.
-func (s Snapshot) File() string { return fmt.Sprintf("%016x-%016x.snap", s.Term, s.Index) }
+// SnapFileName is the name of the snapshot's .snap file.
+func (s Snapshot) SnapFileName() string { return fmt.Sprintf("%016x-%016x.snap", s.Term, s.Index) }
 
-// Database is the name under which etcd keeps a database from the leader until it installs it.
-func (s Snapshot) Database() string { return fmt.Sprintf("%016x.snap.db", s.Index) }
+// ReceivedDBName is the name under which etcd keeps a database from the leader until it installs it.
+func (s Snapshot) ReceivedDBName() string { return fmt.Sprintf("%016x.snap.db", s.Index) }
 
 // Tail describes the end of a log.
 type Tail struct {
-	Last   uint64 // index of the last entry or valid snapshot
-	Commit uint64
-	// Full means that the last segment has reached its size. etcd begins the next one with the same
+	LastIndex uint64 // index of the last entry or valid snapshot
+	Commit    uint64
+	// LastSegmentFull means that the last segment has reached its size. etcd begins the next one with the same
 	// write or, at the latest, after one more.
-	Full bool
+	LastSegmentFull bool
 	// Snapshots are the newest valid snapshot records, oldest first. A record is valid if the commit
 	// index covers it. etcd ignores the others, which a crash leaves while it receives a snapshot.
 	Snapshots []Snapshot
@@ -47,7 +47,7 @@ func ReadTail(dir string, names []string, applied uint64) (*Tail, error) {
 		from--
 	}
 	t, err := scanTail(dir, names[from:])
-	if err == nil && from > 0 && t.Last < max(applied, t.Commit) {
+	if err == nil && from > 0 && t.LastIndex < max(applied, t.Commit) {
 		// After a restart, etcd can name a segment too low, because it forgets the index of a snapshot
 		// from the leader. A log that seems too short is therefore read completely.
 		return scanTail(dir, names)
@@ -66,17 +66,17 @@ func scanTail(dir string, names []string) (*Tail, error) {
 	t := &Tail{}
 	for _, name := range names {
 		var err error
-		t.Full, err = scanSegment(filepath.Join(dir, name), newest.add)
+		t.LastSegmentFull, err = scanSegment(filepath.Join(dir, name), newest.add)
 		if err != nil {
 			return nil, err
 		}
 	}
-	t.Last = cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0]))
+	t.LastIndex = cmp.Or(newest.entry.fields()[entryIndex], lastBefore(names[0]))
 	t.Commit = newest.state.fields()[stateCommit]
 	for _, s := range newest.snapshots {
 		if s.Index <= t.Commit {
 			t.Snapshots = append(t.Snapshots, s)
-			t.Last = max(t.Last, s.Index)
+			t.LastIndex = max(t.LastIndex, s.Index)
 		}
 	}
 	return t, nil
