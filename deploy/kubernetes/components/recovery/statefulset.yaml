@@ -8,7 +8,7 @@ spec:
       initContainers:
       # A recovery needs etcdinit and etcd in one container.
       - name: copy-program
-        image: ghcr.io/etcdinit/etcdinit:v1.14.0
+        image: ghcr.io/etcdinit/etcdinit:v1.15.0
         imagePullPolicy: IfNotPresent
         args: [copy-self, /recovery/etcdinit]
         terminationMessagePolicy: FallbackToLogsOnError
