@@ -169,7 +169,8 @@ func (r *Resolved) Get(name string) Setting {
 	ours := Prefix + flagname.ToVariable(name)
 	theirs := etcdctlPrefix + flagname.ToVariable(name)
 	value := r.flagValue(name)
-	// Typed misses the flags behind a value "--". Without a variable, a given value can only be the flag's.
+	// OnCommandLine misses the flags behind a value "--". Without a variable, a given value can only
+	// be the flag's.
 	onlyFlag := r.flag(name).Given && r.getenv(ours) == "" && r.getenv(theirs) == ""
 	switch {
 	case value != "" && (r.OnCommandLine(name) || onlyFlag):
