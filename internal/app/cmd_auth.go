@@ -63,7 +63,7 @@ func (a *app) runAuthEnable(c *cli.Context, o *nodeOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	search := cfg.search()
+	search := cfg.search() // It copies the access, so it must follow takeRootPassword.
 	result, err := auth.Enable(ctx, auth.Options{
 		Password: password, Log: a.log, OnWait: a.progress.Show,
 		Connect: func(ctx context.Context) (auth.Cluster, []string, error) {

@@ -105,6 +105,7 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	if err != nil {
 		return err
 	}
+	// The run does not get ctx, because --timeout limits each of its waits, but no defragmentation.
 	result, err := defrag.Run(c.Context, defrag.Options{
 		Endpoints: at.Endpoints, MinFree: minFree, Compact: o.compact, DryRun: o.dryRun, Timeout: cfg.timeout,
 		Log: a.log, OnWait: a.progress.Show,
@@ -128,6 +129,7 @@ func (o *defragOptions) localDisk(etcd *etcdconf.Config) func() (defrag.Disk, er
 }
 
 // compactsByHand reports whether --compact is on the command line. Timers set its variable instead.
+// Only a person may let a run under the alarm NOSPACE leave out unhealthy voters.
 func (a *app) compactsByHand(o *defragOptions) bool {
 	return o.compact && a.settings.OnCommandLine("compact")
 }

@@ -36,12 +36,13 @@ func (a *app) verifyForecast(
 		return nil, nil // A directory can be verified without a forecast.
 	}
 	start := o.startOptions
-	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion) // exec would ask etcd
-	// The shipped units set it to 0, and the host's files do not show that.
+	// exec would ask etcd. The data's version is the best guess.
+	start.etcdVersion = cmp.Or(start.etcdVersion, state.ClusterVersion)
+	// The shipped units set ETCDINIT_TIMEOUT=0 in the unit itself, which verify does not read.
 	if a.settings.UsesHostFiles && !c.IsSet("timeout") {
 		start.discovery.timeout = 0
 	}
-	cfg, err := a.initConfig(c, &start, etcd, nil)
+	cfg, err := a.initConfig(c, &start, etcd, nil) // Only exec has a command line of etcd.
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +56,8 @@ func (a *app) verifyForecast(
 	}
 	var seedingErr error
 	finder := peerset.Finder{Options: cfg.Discovery, Etcd: etcd, Log: a.log}
-	if a.settings.UsesHostFiles && finder.LacksSize() { // Only the unit may have it.
+	// A size that only the unit sets is no mistake. The forecast treats it as failed discovery.
+	if a.settings.UsesHostFiles && finder.LacksSize() {
 		answer = peerset.Answer{Err: errors.New("this host's files do not have the unit's --size, so give it to verify")}
 	} else {
 		seedingErr = cfg.CheckSeeding(c.Context)

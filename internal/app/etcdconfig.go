@@ -30,7 +30,8 @@ func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, erro
 	return etcd, nil
 }
 
-// strictEtcdConfig is readEtcd for a command with which people check a configuration.
+// strictEtcdConfig is readEtcd for a command with which people check a configuration. Even a
+// harmless mistake is an error.
 func (a *app) strictEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
 	etcd, err := a.readEtcd(c, nil)
 	if err != nil {

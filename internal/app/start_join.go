@@ -32,8 +32,8 @@ func (o *startOptions) readJoin(cfg *agent.Config) error {
 	return err
 }
 
-// prepareJoin sets cfg.Connect and cfg.Denial, and returns the check that must pass before their use. The check
-// reads the password, which may be delivered after the run has started.
+// prepareJoin sets cfg.Connect and cfg.PredictDenial, and returns the check that must pass before
+// their use. The check reads the password, which may be delivered after the run has started.
 func (a *app) prepareJoin(cfg *agent.Config) func(context.Context) error {
 	var access etcdclient.Access
 	setup.SetAccess(cfg, &access)
