@@ -25,7 +25,8 @@ func certificateProblem(cause barrier.Cause) (problem, hint string) {
 // badCertificate is about a peer whose certificate etcd on this node would refuse.
 func badCertificate(cause barrier.Cause, detail string) Finding {
 	problem, hint := certificateProblem(cause)
-	return Finding{rank: rankMistake, headlineFormat: "the certificate of %s " + problem, problem: "bad certificate", example: detail, hint: hint}
+	headline := "the certificate of %s " + problem
+	return Finding{rank: rankMistake, headlineFormat: headline, problem: "bad certificate", example: detail, hint: hint}
 }
 
 // tlsFinding is about a peer with which the handshake fails.
@@ -50,7 +51,8 @@ func tlsFinding(r *barrier.ProbeResult) Finding {
 // ownTLSFinding is about a handshake that fails at this node's own peer URL.
 func ownTLSFinding(r *barrier.ProbeResult) Finding {
 	problem, hint := certificateProblem(r.Cause)
-	return Finding{rank: rankMistake, headlineFormat: "this node's peer certificate " + problem, problem: "bad certificate", example: r.Detail, hint: hint}
+	headline := "this node's peer certificate " + problem
+	return Finding{rank: rankMistake, headlineFormat: headline, problem: "bad certificate", example: r.Detail, hint: hint}
 }
 
 // refusedCallerFinding is about a peer whose requests get no answer, because etcd would refuse its certificate,

@@ -43,7 +43,7 @@ func anyOf(conditions ...condition) condition {
 
 func inPod(e *evidence) bool { return e.Pod }
 
-// ownPodUnpublished reports that this pod's own name does not resolve.
+// ownPodUnpublished reports that this pod's own name does not resolve, and it has no contact with a peer.
 func ownPodUnpublished(e *evidence) bool {
 	return e.Pod && e.View.SelfProbe.Cause == barrier.CauseDNS && !e.hasContact()
 }
@@ -59,7 +59,8 @@ func ownPodCutOff(e *evidence) bool { return ownPodUnpublished(e) || ownListener
 
 // meshIntercepts reports that connections are cut, as when they are redirected to a sidecar.
 func meshIntercepts(e *evidence) bool {
-	return e.Pod && slices.ContainsFunc(e.peers, func(p barrier.PeerView) bool { return p.LastProbe.Cause == barrier.CauseConnectionCut })
+	isCut := func(p barrier.PeerView) bool { return p.LastProbe.Cause == barrier.CauseConnectionCut }
+	return e.Pod && slices.ContainsFunc(e.peers, isCut)
 }
 
 // hasContact reports that a peer has answered this node, or has connected to it.
@@ -98,17 +99,22 @@ func ordinal(name string) int {
 }
 
 // minorityMayBeLeftOut reports that some peers show no sign of life, and that --without can take more names.
+// That flag does not apply to a recovery or a restore in place.
 func minorityMayBeLeftOut(e *evidence) bool {
 	return e.Recovery == nil && len(e.missingPeers()) > 0 && len(e.Without) < e.maxLeftOut()
 }
 
-// missingPeers returns the awaited peers that neither answer nor connect. An expired lookup does not show that.
+// missingPeers returns the awaited peers that neither answer nor connect. If a name server has
+// not answered in time, here or on the peer, that peer may well be running, so it is not among them.
 func (e *evidence) missingPeers() []barrier.PeerView {
 	return slices.DeleteFunc(slices.Clone(e.peers), func(p barrier.PeerView) bool {
-		return !unreachable(&p) || p.Contacted || p.LastProbe.Cause == barrier.CauseLookupExpired || p.LastProbe.Cause == barrier.CausePeerLookup
+		cause := p.LastProbe.Cause
+		lookupTimedOut := cause == barrier.CauseLookupExpired || cause == barrier.CausePeerLookup
+		return !unreachable(&p) || p.Contacted || lookupTimedOut
 	})
 }
 
+// maxLeftOut is the largest minority of the members, which is the limit of --without.
 func (e *evidence) maxLeftOut() int { return (len(e.Plan.Members) - 1) / 2 }
 
 // otherMemberAnswers reports that a voter's client URL leads to another member.
