@@ -18,7 +18,7 @@ const (
 // snapshot is deleted later, or the location fails.
 func (s *State) HighestSeen() snapshot.Highest { return s.highestSeen }
 
-// LookupDue reports whether LookUp must be called before this node is added to a cluster.
+// LookupDue reports whether LookUpRevision must be called before this node is added to a cluster.
 func (s *State) LookupDue() bool {
 	if s.config == nil || s.config.Location == nil {
 		return false
@@ -26,8 +26,8 @@ func (s *State) LookupDue() bool {
 	return s.lookedUp.IsZero() || (s.highestSeen.Revision == 0 && time.Since(s.lookedUp) > lookupInterval)
 }
 
-// LookUpRevision reads the revision of the location's snapshots for Seen. It writes nothing, and takes at most
-// LookupTime.
+// LookUpRevision reads the revision of the location's snapshots for HighestSeen. It writes nothing,
+// and takes at most LookupTime.
 func (s *State) LookUpRevision(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, LookupTime)
 	defer cancel()
