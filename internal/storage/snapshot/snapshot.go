@@ -34,7 +34,7 @@ const (
 type Source struct {
 	// Name is the path, or the URL without its password and parameters.
 	Name      string
-	rawText   string
+	rawText   string       // the path or the URL as it was given, which may have a password
 	webClient *http.Client // nil: a file or a location
 	location  snapstore.Location
 	stores    []snapstore.Store // of at and of its parent; nil before the first listing
