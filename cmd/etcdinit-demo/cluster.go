@@ -64,7 +64,7 @@ type cluster struct {
 	peerPort, clientPort int
 	members              []*member
 	dns                  *nameserver.Server
-	config               string
+	config               string // the text of the shared etcd.yaml
 	bootedAt             time.Time
 }
 
@@ -141,7 +141,7 @@ func (c *cluster) boot(ctx context.Context, change func(*agent.Config)) error {
 
 // load reads the shared configuration for a member.
 func (c *cluster) load(m *member) (*etcdconf.Config, error) {
-	conf, err := etcdconf.Load(c.configPath(), nil, nil)
+	conf, err := etcdconf.Load(c.configPath(), nil, nil) // There are no flags and no variables.
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	if err != nil {
 		return err
 	}
-	resolved := filepath.Join(m.dir, "etcd.yaml")
+	resolved := filepath.Join(m.dir, "etcd.yaml") // The agent writes this member's configuration here.
 	cfg := agent.Config{
 		Node: agent.Node{Etcd: conf, Timeout: stepTimeout, Log: zap.NewNop(), Discovery: peerset.Options{
 			Registry: discovery.Registry{"srv": srv.New}, Source: "srv://" + conf.DiscoverySRV, Size: len(c.members),
@@ -168,7 +168,8 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	if change != nil {
 		change(&cfg)
 	}
-	m.result, err = agent.Init(ctx, cfg, false)
+	const dryRun = false
+	m.result, err = agent.Init(ctx, cfg, dryRun)
 	if err != nil {
 		return err
 	}
@@ -176,7 +177,8 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 		if s.Ms < 1 {
 			continue // too short for a bar
 		}
-		m.spans = append(m.spans, span{stepLabel(s.Step), s.Start, s.Start.Add(time.Duration(s.Ms * float64(time.Millisecond)))})
+		end := s.Start.Add(time.Duration(s.Ms * float64(time.Millisecond)))
+		m.spans = append(m.spans, span{stepLabel(s.Step), s.Start, end})
 	}
 	return m.startEtcd(ctx, resolved)
 }
@@ -277,7 +279,7 @@ func (c *cluster) show(ctx context.Context, out io.Writer, origin string) error 
 	})
 }
 
-// withClient calls one member's client port.
+// withClient runs calls with a client of one member.
 func (c *cluster) withClient(ctx context.Context, m *member, calls func(context.Context, *clientv3.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -308,7 +310,7 @@ func (c *cluster) zone() string {
 	return b.String()
 }
 
-// summary says what the agents asked.
+// summary counts the SRV queries that the DNS server has received.
 func summary(s *nameserver.Server) string {
 	servers := 0
 	clients := 0
