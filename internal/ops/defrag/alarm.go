@@ -28,6 +28,7 @@ type quotas map[types.ID]int64
 // disarm clears the NOSPACE alarms if every database is below its quota, and checks that writes work.
 func (r *run) disarm(ctx context.Context, s survey) *exit.Error {
 	alarms := s.spaceAlarms()
+	// If an earlier round has cleared the alarms, its test of the writes has not finished.
 	if len(alarms) == 0 && !r.result.Disarmed {
 		return nil
 	}
@@ -76,7 +77,7 @@ func (r *run) testWrites(ctx context.Context, s survey, q quotas) *exit.Error {
 // alarmReturned finds out why a write of the given size has raised the alarm again. Every member refuses
 // writes from then on, so only the alarm tells which member raised it.
 func (r *run) alarmReturned(ctx context.Context, refusing survey, q quotas, size int64) *exit.Error {
-	var stale survey
+	var stale survey // the members that raised it although the write fits (see testWrites)
 	var details []string
 	for _, m := range refusing {
 		now, err := r.conn.Cluster.StatusOf(ctx, m.Member)
@@ -146,7 +147,7 @@ func (q quotas) testSize(s survey) int64 {
 	for _, m := range s {
 		quota, known := q[m.ID]
 		if m.err == nil && !known {
-			return 0
+			return 0 // Without this member's quota, no size is certain to fit.
 		}
 		if quota > 0 {
 			size = min(size, (quota-m.status.DBSize)/2)
