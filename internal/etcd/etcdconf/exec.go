@@ -176,9 +176,9 @@ func contradiction(f Flag, value string) error {
 	}
 }
 
-// ArgsAndEnviron is the command line and the environment for etcd. resolved is the path that Resolved
-// was written to; it is needed if etcd has a configuration file, here or in its own command
-// line or environment.
+// ArgsAndEnviron is the command line and the environment for etcd. resolved is the path that
+// ResolvedFile was written to; it is needed if etcd has a configuration file, here or in its own
+// command line or environment.
 func (c *Config) ArgsAndEnviron(h Handoff, args, environ []string, resolved string) (argv, env []string, err error) {
 	named, _, _ := ExecFlags(args) // etcd itself reports a word that it cannot parse
 	named = cmp.Or(named, environMap(environ)["ETCD_CONFIG_FILE"])

@@ -38,11 +38,11 @@ type key struct {
 	// choices are the allowed texts; without any, every text is allowed.
 	choices []string
 	path    string // "" if the file uses the flag's name, "-" if the file does not have it
-	// fileSince and until are the first and the last minor of 3.x whose configuration file has it.
+	// fileSince and fileUntil are the first and the last minor of 3.x whose configuration file has it.
 	fileSince, fileUntil int
 	// flagSince and flagUntil are the first and the last minor that has the flag.
 	flagSince, flagUntil int
-	// field returns its field of Config: *string, *bool, *int or *[]string. It is set only for the
+	// field returns the key's field of Config: *string, *bool, *int or *[]string. It is set only for the
 	// settings that matter before etcd's first start.
 	field func(*Config) any
 }

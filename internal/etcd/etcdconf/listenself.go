@@ -22,8 +22,9 @@ func (c *Config) listenClientHTTPURLs() []string {
 	return strings.FieldsFunc(c.settings["listen-client-http-urls"].value, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// NarrowListenURLs gives a handoff the listen URLs with addr in place of each wildcard. URLs without a wildcard are
-// passed on, too, because they may come from the environment file that this handoff replaces.
+// NarrowListenURLs gives a handoff the listen URLs with addr in place of each wildcard. URLs
+// without a wildcard are passed on, too, because they may come from the environment file that this
+// handoff replaces.
 func (c *Config) NarrowListenURLs(h *Handoff, addr netip.Addr) {
 	h.ListenPeerURLs = ListenSelf(c.ListenPeerURLs, addr)
 	h.ListenClientURLs = ListenSelf(c.ListenClientURLs, addr)

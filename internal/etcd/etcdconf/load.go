@@ -33,7 +33,8 @@ func Read(file string, flags []Flag, environ []string) (*Config, error) {
 		c.DefaultDataDir = true
 		c.DataDir = cmp.Or(c.Name, DefaultName) + ".etcd"
 		for i, objection := range c.Objections {
-			if objection.setting == "name" { // A lost name is then a lost data directory.
+			// The default directory depends on the name, so an ignored name may hide the member's data.
+			if objection.setting == "name" {
 				c.Objections[i].Severity = Misleading
 			}
 		}
@@ -102,10 +103,11 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 // known one is set, too.
 func (c *Config) checkVariableNames(env map[string]string) {
 	known := allKeys()
-	names := append(slices.DeleteFunc(sortedKeys(known), func(name string) bool { return strings.HasPrefix(name, "!") }), "config-file")
+	onlyInFile := func(name string) bool { return strings.HasPrefix(name, "!") } // see allKeys
+	names := append(slices.DeleteFunc(sortedKeys(known), onlyInFile), "config-file")
 	for _, name := range sortedKeys(env) {
-		given, ours := strings.CutPrefix(name, "ETCD_")
-		if !ours || env[name] == "" || strings.HasPrefix(env[name], "tcp://") { // Kubernetes sets ETCD_…_PORT for Services
+		given, forEtcd := strings.CutPrefix(name, "ETCD_")
+		if !forEtcd || env[name] == "" || strings.HasPrefix(env[name], "tcp://") { // Kubernetes sets ETCD_…_PORT for Services
 			continue
 		}
 		flag := flagname.FromVariable(given)
@@ -136,7 +138,7 @@ func (c *Config) fromSettings(given map[string][]setting) {
 		case err == nil, k.field != nil && s.value != "": // Such a value is checked when it is read below.
 		case k.everyMinorHasKey(), s.origin == originFlag: // A release that lacks the flag exits, too.
 			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
-		case k.fileSince > 0:
+		case k.fileSince > 0: // Only some minors have the setting. The others ignore its variable.
 			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusedBy())
 		}
 	}
@@ -180,8 +182,10 @@ func (c *Config) fromFile() error {
 			_ = k.read(c, value) // checkKeys has objected to a wrong value
 		}
 	}
+	// The settings without a field in Config are recorded too, because some checks read them.
 	for path, k := range fileKeys() {
-		if raw, given := d.raw[path]; given && !empty(raw) && k.flag != "" && k.field == nil { // perhaps by a merge, <<: *x
+		raw, given := d.raw[path] // d.raw also has the keys that come from a YAML merge, <<: *x.
+		if given && !empty(raw) && k.flag != "" && k.field == nil {
 			c.settings[k.flag] = setting{d.value(k), originFile, d.place(path)}
 		}
 	}
@@ -199,7 +203,7 @@ func (c *Config) checkIgnored(given map[string][]setting) {
 			if err == nil {
 				continue
 			}
-			switch { // Debian's unit always sets these two
+			switch { // Debian's unit always sets ETCD_NAME and ETCD_DATA_DIR, so these two are harmless.
 			case g.origin == originVariable && k.flag == "name":
 				c.Objections.add(Objection{Severity: Harmless, Err: err, LosesSetting: true})
 			case g.origin == originVariable && k.flag == "data-dir":
@@ -220,11 +224,12 @@ func (c *Config) compare(k key, ignored setting) error {
 		return invalid(ignored.place, err)
 	}
 	s, inFile := c.settings[k.flag]
+	// An empty value counts as a missing key, except for the token: etcd uses an empty token as it is.
 	if !inFile || (s.value == "" && k.flag != "initial-cluster-token") {
 		switch {
 		case want == k.etcdDefault() || want == "":
 			return nil
-		case k.path == "-":
+		case k.path == "-": // The file has no key for this setting.
 			return withHint(ignoredByFile(ignored), "remove it, or configure etcd without a file", c.File+" can have no key for it")
 		}
 		return withHint(ignoredByFile(ignored), "put it into the file, or remove it", c.File+" has no "+k.yamlPath())

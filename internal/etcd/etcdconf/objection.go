@@ -57,8 +57,8 @@ func (o *Objections) Add(severity Severity, err error) {
 	o.add(Objection{Severity: severity, Err: err})
 }
 
-// AddLostSetting is Add for a mistake that keeps a setting from taking effect. The setting is given as a flag
-// name, a top-level key or a variable.
+// AddLostSetting is Add for a mistake that keeps a setting from taking effect. The setting is given
+// as a flag name, a top-level key or a variable.
 func (o *Objections) AddLostSetting(setting string, err error) {
 	flag := dashed(strings.TrimPrefix(setting, "ETCD_"))
 	o.add(Objection{Severity: severityIfLost(flag), Err: err, LosesSetting: true, setting: flag})
