@@ -131,7 +131,7 @@ func Run(ctx context.Context, path string, opts Options) Report {
 			res.Reason = plugins.OneLine(err.Error(), 2*plugins.MaxMessage)
 		}
 		r.Checks = append(r.Checks, res)
-		if ctx.Err() != nil || (c.name == "file" && err != nil) {
+		if ctx.Err() != nil || (c.name == "file" && err != nil) { // No other check can run a bad file.
 			break
 		}
 	}
@@ -139,6 +139,8 @@ func Run(ctx context.Context, path string, opts Options) Report {
 	return r
 }
 
+// checks returns the checks in the order in which they run. "info" and "discover" store their answers
+// for the checks behind them, and "working-directory" judges what all earlier calls have left.
 func (s *suite) checks() []check {
 	return []check{
 		{"file", "1.3", s.file},
@@ -174,7 +176,8 @@ func (s *suite) callRaw(ctx context.Context, raw []byte) (pluginexec.Result, err
 	return res, nil
 }
 
-// call sends req with extra fields in its JSON.
+// call sends req with extra fields in its JSON, or none for nil. An error that the plugin reports
+// according to the contract is in the response, and is no error here.
 func (s *suite) call(ctx context.Context, req plugins.Request, extra map[string]any) (plugins.Response, error) {
 	raw, err := encode(req, extra)
 	if err != nil {
@@ -208,13 +211,15 @@ func encode(req plugins.Request, extra map[string]any) ([]byte, error) {
 		return line, err
 	}
 	more, err := pluginexec.Encode(extra)
-	return slices.Concat(bytes.TrimSuffix(line, []byte("}\n")), []byte(","), bytes.TrimPrefix(more, []byte("{"))), err
+	unclosed := bytes.TrimSuffix(line, []byte("}\n"))
+	return slices.Concat(unclosed, []byte(","), bytes.TrimPrefix(more, []byte("{"))), err
 }
 
 func infoRequest() plugins.Request {
 	return plugins.Request{Version: plugins.Version, Verb: plugins.VerbInfo}
 }
 
+// request returns a valid discover request from a made-up node.
 func (s *suite) request() plugins.Request {
 	return plugins.Request{ //nolint:gosec // the token is the name of a cluster
 		Version: plugins.Version, Verb: plugins.VerbDiscover, Timeout: s.Timeout.Seconds(),
