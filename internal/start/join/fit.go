@@ -28,7 +28,7 @@ func (t *Tracker) checkPermission(ctx context.Context) error {
 	return nil
 }
 
-// checkSize asks how large the cluster's database is. It must fit here before anything is changed.
+// checkSize sets DBSize and checks the quota. The database must fit here before anything is changed.
 // Otherwise the lost member would be gone, and a learner without data would block all others.
 func (t *Tracker) checkSize(ctx context.Context) {
 	for _, m := range t.remainingVoters() {
@@ -41,8 +41,8 @@ func (t *Tracker) checkSize(ctx context.Context) {
 }
 
 // checkQuota finds a quota that is smaller than the cluster's database. The new member would raise
-// an alarm that makes the whole cluster read-only. If no quota is set here, etcd may get one in
-// another way, unless its configuration is complete.
+// an alarm that makes the whole cluster read-only. If no quota is set here, etcd may still get one
+// from a setting that etcdinit cannot see. Without ConfigComplete, that case is only a warning.
 //
 // While a replacement waits for an alarm, the quota is not checked. The database may exceed the
 // quota of every member, and it shrinks when the operator ends the alarm.
@@ -89,8 +89,9 @@ func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
 	return Cause{}
 }
 
-// checkKnownVersion checks that the etcd here can join. It asks all voters: they differ during an
-// upgrade, and in its first seconds a member of any minor reports the format of 3.5.
+// checkKnownVersion checks that the etcd here can join. It asks all voters, because they differ
+// during an upgrade, and because a member of any minor may report the storage version 3.5 in its
+// first seconds.
 func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 	var member etcdclient.Member
 	var oldest etcdclient.Status
@@ -108,14 +109,15 @@ func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 	here := etcdversion.Parse(t.node.EtcdVersion)
 	there := etcdversion.Parse(oldest.Version)
 	switch {
-	case !here.Known() || !there.Known():
+	case !here.Known() || !there.Known(): // There is nothing to compare.
 	case here.Minor() < there.Minor() && t.Running.OwnEntry == decision.StartedVoter:
 		// The lost member may be the last one that keeps the cluster at this minor. etcd upgrades
 		// the cluster within seconds of its removal. A voter that is down may keep it there too.
 		if answered >= len(t.remainingVoters()) {
 			return Cause{Kind: LastOfMinor, Member: member, Version: oldest.Version}
 		}
-	case here.Minor() < there.Minor() && oldest.StorageVersion == "": // before 3.6, the data has the minor of the oldest server
+	case here.Minor() < there.Minor() && oldest.StorageVersion == "":
+		// Before 3.6, etcd reports no storage version. The data has the minor of the oldest server.
 		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
 	case here.Minor() > there.Minor()+1:
 		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
