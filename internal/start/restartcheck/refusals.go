@@ -25,8 +25,8 @@ func FailureWarning(what string, err error) exit.Message {
 	return m
 }
 
-// allowedRefusals are the only reasons that may stop a member with data, each with its exit statuses. A test
-// compares them with docs/design/restart.md.
+// allowedRefusals are the only reasons that may stop a member with data, each with its exit
+// statuses. Only tests read the statuses, and compare them with docs/design/restart.md.
 func allowedRefusals() map[exit.Reason][]exit.Status {
 	return map[exit.Reason][]exit.Status{
 		// The disk shows that etcd must not open it.
