@@ -102,8 +102,8 @@ func TestRefusals(t *testing.T) {
 			if tt.informed == "" && (theirs.LastProbe.Trust == RefusesOwnCert || again.RefusalReason != "") {
 				t.Errorf("its calls are refused: %s, %s", theirs.LastProbe.Detail, again.RefusalReason)
 			}
-			if tt.informed != "" && (theirs.Status != Unreachable || theirs.LastProbe.Trust != RefusesOwnCert || !strings.Contains(theirs.LastProbe.Detail,
-				tt.informed) || !strings.Contains(again.RefusalReason, tt.informed)) {
+			if tt.informed != "" && (theirs.Status != Unreachable || theirs.LastProbe.Trust != RefusesOwnCert ||
+				!strings.Contains(theirs.LastProbe.Detail, tt.informed) || !strings.Contains(again.RefusalReason, tt.informed)) {
 				t.Errorf("its calls: %s: %s; here: %s", theirs.Summary(), theirs.LastProbe.Detail, again.RefusalReason)
 			}
 		})

@@ -52,13 +52,14 @@ type Machine struct {
 	lastProposal roster.Roster
 }
 
+// peerState is what the rounds have shown about one peer.
 type peerState struct {
 	member              Member
 	lastProbe           ProbeResult
-	committedToMyRoster bool
+	committedToMyRoster bool          // once set, it stays set
 	listKey             string        // what an etcd of this agent's cluster lists
 	listSince           time.Duration // when that list was first seen
-	listStable          bool
+	listStable          bool          // see PeerView.StableList
 }
 
 // NewMachine starts in the state of the disk.
@@ -101,7 +102,7 @@ func (m Machine) Commit(r roster.Roster) Machine {
 	m.Roster = r
 	m.roundIsFresh = false
 	m.ClusterID = formatID(r.ClusterID(m.Plan.Digest))
-	m.peers = slices.Clone(m.peers)
+	m.peers = slices.Clone(m.peers) // The caller's Machine shares the slice, and must not change.
 	for i := range m.peers {
 		m.peers[i].committedToMyRoster = m.provesCommitted(&m.peers[i].lastProbe)
 	}
@@ -134,6 +135,7 @@ func (m Machine) Observe(r Round, now time.Duration) Machine {
 	return m
 }
 
+// observePeer records a peer's probe result s in k. The round has ended at now, and lasted took.
 func (m Machine) observePeer(k *peerState, s *ProbeResult, now, took time.Duration) {
 	k.lastProbe = *s
 	k.committedToMyRoster = k.committedToMyRoster || m.provesCommitted(s)
@@ -145,6 +147,7 @@ func (m Machine) observePeer(k *peerState, s *ProbeResult, now, took time.Durati
 		k.listKey = list
 		k.listSince = now
 	}
+	// The answer may be as old as its round, so that time does not count.
 	seenTwice := now-took-k.listSince >= stableListTime
 	k.listStable = list != "" && (seenTwice || m.allStarted(s.Members))
 }
@@ -236,11 +239,11 @@ func (m Machine) etcdStatus(s *ProbeResult) PeerStatus {
 	if !m.committed() || s.ClusterID != m.ClusterID {
 		return OtherCluster
 	}
-	published := false
+	othersStarted := false
 	listed := false
 	for _, l := range s.Members {
 		if l.ID != m.Plan.SelfID {
-			published = published || l.Started
+			othersStarted = othersStarted || l.Started
 			continue
 		}
 		if l.Started {
@@ -251,7 +254,7 @@ func (m Machine) etcdStatus(s *ProbeResult) PeerStatus {
 	switch {
 	case listed:
 		return ListsMeAsUnstarted
-	case published:
+	case othersStarted: // Without them, the list may be that of an etcd which replays its log.
 		return DoesNotListMe
 	}
 	return ListInconclusive
@@ -268,7 +271,7 @@ func (m Machine) selfStatus() PeerStatus {
 		return Duplicate
 	}
 	own := *s
-	own.PeerID = m.Plan.SelfID
+	own.PeerID = m.Plan.SelfID // Anything else is classified like the answer of a peer.
 	return m.status(&own)
 }
 
@@ -319,9 +322,10 @@ func (m Machine) diskAndNonceOf(id string) (disk roster.DiskID, nonce string) {
 			return a.Disk, a.Nonce
 		case IsCommitted:
 			return a.Roster.Disk(id), a.Nonce
-		case OtherCluster:
+		case OtherCluster: // Before this disk is committed, every etcd has this status.
 			return m.pendingSeedDisk(id, k.lastProbe.ClusterID), ""
-		case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased, ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
+		case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased,
+			ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
 		}
 	}
 	return "", ""
@@ -354,7 +358,8 @@ func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 		return k.lastProbe.Answer.Roster.Equal(r)
 	case OtherCluster:
 		return k.lastProbe.ClusterID == formatID(r.ClusterID(m.Plan.Digest))
-	case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased, ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
+	case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased,
+		ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
 	}
 	return false
 }
@@ -374,7 +379,8 @@ func (m Machine) View() View {
 		k := &m.peers[i]
 		v.Peers[i] = PeerView{
 			Member: k.member, Status: m.status(&k.lastProbe), LeftOut: slices.Contains(m.Without, k.member.Name),
-			Agreed: p != nil && m.agreed(k, p, v.Roster), CommittedToMyRoster: k.committedToMyRoster, StableList: k.listStable, LastProbe: k.lastProbe,
+			Agreed: p != nil && m.agreed(k, p, v.Roster), CommittedToMyRoster: k.committedToMyRoster,
+			StableList: k.listStable, LastProbe: k.lastProbe,
 		}
 		v.RoundExtension = max(v.RoundExtension, k.lastProbe.extension)
 		if v.Peers[i].Status == OtherCluster && m.State == Prepared {
@@ -391,7 +397,8 @@ func (m Machine) Answer() Answer {
 		Disk: m.Disk, Proposal: m.proposal(), Without: m.Without, Withdrawn: m.Withdrawn,
 		Members: m.Plan.Members, Content: sanitize(m.Plan.Content), LogPosition: m.LogPosition, Restore: m.Restore,
 	}
-	if invalidText(a.Restore.Snapshot) || invalidText(a.Restore.OwnChoice) { // a file may have any name, and peers would drop the whole answer
+	// A snapshot's file may have any name, but peers reject a whole answer with an invalid string.
+	if invalidText(a.Restore.Snapshot) || invalidText(a.Restore.OwnChoice) {
 		a.Restore.Snapshot = ""
 		a.Restore.OwnChoice = ""
 	}

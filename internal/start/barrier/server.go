@@ -49,7 +49,7 @@ const (
 )
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
-// answer is nil, the peer must ask again later.
+// answer is nil, the peer must ask again later. known means that the request had an announcement.
 type answerFunc func(c announcement, known bool) (a *Answer, sent func())
 
 // server answers peers on the member's listen-peer-urls.
@@ -69,18 +69,24 @@ type server struct {
 	done          sync.WaitGroup
 }
 
-func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Checker, snapshot func() (*os.File, error),
-	answer answerFunc, refused func(c announcement, known bool, reason refusal), raft func(http.Header, bool), z *zap.Logger,
+// serve listens on the URLs and answers in the background, until the server is closed.
+func serve(
+	ctx context.Context, urls []string, listen BindFunc, checker *peertls.Checker,
+	snapshot func() (*os.File, error), answer answerFunc,
+	onRefusal func(c announcement, known bool, reason refusal),
+	onRaftRequest func(h http.Header, unverified bool), z *zap.Logger,
 ) (*server, error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &server{
 		raftSlots: make(chan struct{}, maxHeldRequests), closing: life.Done(), signalClosing: stop,
 		requestSlots: make(chan struct{}, maxRequests), snapshotSlots: make(chan struct{}, maxSnapshotReaders),
-		checker: m, snapshot: snapshot, answer: answer, onRefusal: refused, onRaftRequest: raft,
+		checker: checker, snapshot: snapshot, answer: answer,
+		onRefusal: onRefusal, onRaftRequest: onRaftRequest,
 	}
 	s.http = http.Server{
 		Handler: s, ReadHeaderTimeout: ioTimeout, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, IdleTimeout: waitingConnectionAge,
 		MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{z}, "", 0), //nolint:forbidigo // net/http wants one; it writes to the zap logger
+		// An empty map turns HTTP/2 off.
 		TLSNextProto:                 map[string]func(*http.Server, *tls.Conn, http.Handler){},
 		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" with 200
 		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
@@ -89,13 +95,13 @@ func serve(ctx context.Context, urls []string, listen BindFunc, m *peertls.Check
 	}
 	conns := &connLimit{perHost: make(map[string]int)}
 	for _, u := range urls {
-		l, err := bind(ctx, u, listen, m)
+		l, err := bind(ctx, u, listen, checker)
 		if err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 		l = &limitedListener{Listener: l, limit: conns}
 		if strings.HasPrefix(u, "https:") {
-			l = tls.NewListener(l, m.ServerConfig())
+			l = tls.NewListener(l, checker.ServerConfig())
 		}
 		s.listeners = append(s.listeners, l)
 	}
@@ -117,19 +123,19 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveRaft(w, r)
 		return
 	}
-	content := r.URL.Path == ContentPath && s.snapshot != nil
-	work := s.requestSlots
-	if content { // a slow reader does not keep others from asking
-		work = s.snapshotSlots
+	wantsSnapshot := r.URL.Path == ContentPath && s.snapshot != nil
+	slots := s.requestSlots
+	if wantsSnapshot { // a slow reader does not keep others from asking
+		slots = s.snapshotSlots
 	}
 	select {
-	case work <- struct{}{}:
-		defer func() { <-work }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	default:
 		respondBusy(w)
 		return
 	}
-	served := r.URL.Path == StatePath || content
+	served := r.URL.Path == StatePath || wantsSnapshot
 	if !served || r.URL.RawQuery != "" || r.Method != http.MethodGet {
 		http.NotFound(w, r)
 		return
@@ -150,7 +156,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, text, http.StatusServiceUnavailable)
 		return
 	}
-	if content {
+	if wantsSnapshot {
 		s.serveSnapshot(w, r)
 		return
 	}
@@ -160,7 +166,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Header.Get(planHeader) == answer.Digest {
-		answer.Members = nil
+		answer.Members = nil // The client has the same list, see planHeader.
 	}
 	var body bytes.Buffer
 	if json.NewEncoder(&body).Encode(answer) != nil {
@@ -222,7 +228,8 @@ func (s *server) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 type deadlineWriter struct{ http.ResponseWriter }
 
 func (p deadlineWriter) Write(b []byte) (int, error) {
-	if err := http.NewResponseController(p.ResponseWriter).SetWriteDeadline(time.Now().Add(contentTimeout)); err != nil {
+	deadline := time.Now().Add(contentTimeout)
+	if err := http.NewResponseController(p.ResponseWriter).SetWriteDeadline(deadline); err != nil {
 		return 0, err
 	}
 	return p.ResponseWriter.Write(b)
