@@ -39,7 +39,8 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 	var withoutSelf Set // the peers of that answer
 	for {
 		traced, trace := dnscache.WithTrace(ctx)
-		peers, err := f.awaitPeers(traced, provider, func() { mismatch = nil })
+		forgetMismatch := func() { mismatch = nil } // A newer, incomplete answer replaces it.
+		peers, err := f.awaitPeers(traced, provider, forgetMismatch)
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.Canceled):
 			return Set{}, err
@@ -56,7 +57,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 		if !f.mayMatchLater(peers, err) {
 			return withoutSelf, FinalError(err)
 		}
-		if mismatch == nil {
+		if mismatch == nil { // Only the first of several mismatches in a row is logged.
 			seen := exit.Describe(err).WithoutAdvice() // The wait adds the hints if it lasts.
 			f.Log.Info("this node is not among the peers yet: watching its addresses and discovery", zap.String("seen", seen.String()))
 		}
@@ -75,9 +76,11 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 // mayMatchLater reports whether this node may be found later: the answer may be stale, or this host
 // may not have all of its addresses yet.
 func (f *Finder) mayMatchLater(peers []discovery.Peer, err error) bool {
-	if e, ok := errors.AsType[*discovery.Error](err); !ok || (e.Kind != discovery.NotSelf && e.Kind != discovery.Retry) {
+	e, ok := errors.AsType[*discovery.Error](err)
+	if !ok || (e.Kind != discovery.NotSelf && e.Kind != discovery.Retry) {
 		return false
 	}
+	// A node that a flag identifies does not depend on its addresses. Only a cache can then be late.
 	explicit := f.SelfIP.IsValid() || f.SelfName != ""
 	return discovery.MaxTTL(peers) > 0 || !explicit
 }
@@ -92,7 +95,8 @@ func (f *Finder) watchOwnAddresses(
 	nextLookup := time.Now().Add(discovery.BeforeDeadline(ctx, interval))
 	for time.Now().Before(nextLookup) {
 		d := min(addressCheckInterval, max(time.Until(nextLookup), time.Millisecond))
-		f.OnWait(progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}.Within(ctx, d))
+		wait := progress.Wait{For: "this node's own record", Cause: mismatch.Error(), Why: exit.Describe(mismatch)}
+		f.OnWait(wait.Within(ctx, d))
 		if err := sleep.For(ctx, d); err != nil {
 			return Set{}, mismatch, err
 		}
@@ -138,8 +142,8 @@ func (f *Finder) LacksSize() bool {
 	return !ok || !sized.Sized()
 }
 
-// awaitPeers asks until the set is complete; short is called after each incomplete answer.
-func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, short func()) ([]discovery.Peer, error) {
+// awaitPeers asks until the set is complete. It calls onIncomplete after each other answer.
+func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, onIncomplete func()) ([]discovery.Peer, error) {
 	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
 	}
@@ -151,7 +155,7 @@ func (f *Finder) awaitPeers(ctx context.Context, provider discovery.Provider, sh
 			if p.Err == nil {
 				return // complete: there is nothing to wait for
 			}
-			short()
+			onIncomplete()
 			want := "the"
 			if p.Want > 0 {
 				want = strconv.Itoa(p.Got) + " of " + strconv.Itoa(p.Want)
@@ -178,6 +182,8 @@ func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, 
 	defer cancel()
 	var last error
 	var seen []discovery.Peer
+	// Await asks until the set is complete, so cancel ends it after the first answer. With retry, it
+	// goes on while a partial answer lacks this node.
 	onProgress := func(p discovery.Progress) {
 		last, seen = p.Err, p.Peers
 		if retry && p.Got > 0 {
@@ -187,7 +193,9 @@ func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, 
 		}
 		cancel()
 	}
-	peers, err := discovery.Await(ctx, provider, discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: onProgress})
+	// With AsSeen, an unusable answer is final even if it may come from a cache.
+	options := discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: onProgress}
+	peers, err := discovery.Await(ctx, provider, options)
 	if err != nil {
 		return seen, cmp.Or(last, err)
 	}
@@ -202,5 +210,6 @@ func (f *Finder) PeersOfAnySize(ctx context.Context, limit int) []discovery.Peer
 	if err != nil {
 		return nil
 	}
-	return finder.Ask(ctx, provider, false).Peers // The error only reports that fewer peers were found.
+	const retry = false
+	return finder.Ask(ctx, provider, retry).Peers // The error only reports that fewer peers were found.
 }
