@@ -21,7 +21,8 @@ func Discover(ctx context.Context, n Node, waitForSelf bool) (*peerset.Set, erro
 	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	var waiting lastWait
-	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: logonce.Wrap(n.Log), OnWait: waiting.recordThen(n.OnWait)}
+	onWait := waiting.recordThen(n.OnWait) // The error after a signal names the last wait.
+	finder := &peerset.Finder{Options: n.Discovery, Etcd: n.Etcd, Log: logonce.Wrap(n.Log), OnWait: onWait}
 	facts := &diagnosis.Facts{Etcd: n.Etcd, Source: n.Discovery.Source, Pod: n.Discovery.Pod, Commands: n.Commands}
 	found, err := finder.Discover(ctx, waitForSelf)
 	if err != nil && waitForSelf && sleep.Canceled(ctx) {
@@ -40,7 +41,7 @@ func explainDiscovery(err error, finder *peerset.Finder, facts *diagnosis.Facts)
 	}
 	var node diagnosis.Identity
 	node.Local, node.Err = finder.Local()
-	if len(e.Seen) > 0 {
+	if len(e.Seen) > 0 { // Discovery has returned some peers, perhaps not all.
 		_, matchErr := finder.Match(e.Seen)
 		mismatch, known := errors.AsType[*discovery.Error](matchErr)
 		node.Missing = known && mismatch.Kind == discovery.NotSelf
@@ -52,7 +53,7 @@ func explainDiscovery(err error, finder *peerset.Finder, facts *diagnosis.Facts)
 func DiscoverAndProbe(ctx context.Context, n Node) (*peerset.Set, *barrier.View, error) {
 	ctx, cancel := sleep.WithTimeout(ctx, n.Timeout)
 	defer cancel()
-	found, err := Discover(ctx, n, false)
+	found, err := Discover(ctx, n, false /* waitForSelf */)
 	if err != nil {
 		return found, nil, err
 	}
@@ -61,21 +62,25 @@ func DiscoverAndProbe(ctx context.Context, n Node) (*peerset.Set, *barrier.View,
 	if err != nil {
 		return found, nil, err
 	}
-	view, err := n.probe(ctx, "", barrier.Start{Plan: barrierPlan(plan), State: barrier.Waiting}, found.Peers)
+	start := barrier.Start{Plan: barrierPlan(plan), State: barrier.Waiting}
+	view, err := n.probe(ctx, "" /* etcdVersion */, start, found.Peers)
 	return found, &view, err
 }
 
-// probe asks the members of a plan once, at the addresses of the given peers if they have any.
-func (n *Node) probe(ctx context.Context, etcdVersion string, as barrier.Start, peers []discovery.Peer) (barrier.View, error) {
-	return n.probeWithLookups(ctx, barrier.AwaitAllLookups, etcdVersion, as, peers)
+// probe asks the members of a plan once, at the addresses of the given peers if they have any. start has
+// the plan, and the state in which this node asks. etcdVersion selects the TLS rules, and may be "".
+func (n *Node) probe(ctx context.Context, etcdVersion string, start barrier.Start, peers []discovery.Peer) (barrier.View, error) {
+	return n.probeWithLookups(ctx, barrier.AwaitAllLookups, etcdVersion, start, peers)
 }
 
+// probeWithLookups is probe with a choice of the DNS lookups that may prolong the round.
 func (n *Node) probeWithLookups(
-	ctx context.Context, lookups barrier.Lookups, etcdVersion string, as barrier.Start, peers []discovery.Peer,
+	ctx context.Context, lookups barrier.Lookups, etcdVersion string, start barrier.Start, peers []discovery.Peer,
 ) (barrier.View, error) {
 	book := peerset.AddressBook{System: n.Discovery.SystemResolver}
 	book.Update(peers)
-	view, err := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Lookups: lookups, Log: n.Log}.Round(ctx, as)
+	prober := barrier.Prober{TLS: n.peerTLS(etcdVersion), Dial: book.Dial, Lookups: lookups, Log: n.Log}
+	view, err := prober.Round(ctx, start)
 	if err != nil {
 		return view, configError(exit.ReasonPeerTLS, "cannot ask the peers", err)
 	}
@@ -96,12 +101,13 @@ func (n *Node) peerTLS(etcdVersion string) peertls.Config {
 
 // ProbePlan probes the members of a plan once, and answers none.
 func (n *Node) ProbePlan(ctx context.Context, plan barrier.Plan) (barrier.View, error) {
-	return n.probe(ctx, "", barrier.Start{Plan: plan, State: barrier.Waiting}, nil)
+	start := barrier.Start{Plan: plan, State: barrier.Waiting}
+	return n.probe(ctx, "" /* etcdVersion */, start, nil /* peers */)
 }
 
 // Announce answers on this node's peer port with a fixed state, until the barrier is closed. It asks nobody.
 func (n *Node) Announce(ctx context.Context, state barrier.Start) (*barrier.Barrier, error) {
-	cfg := barrier.Config{Start: state, TLS: n.peerTLS(""), Log: n.Log}
+	cfg := barrier.Config{Start: state, TLS: n.peerTLS("" /* etcdVersion */), Log: n.Log}
 	for _, l := range n.Etcd.PeerListeners() {
 		if !l.Unix() {
 			cfg.Listen = append(cfg.Listen, l.String())

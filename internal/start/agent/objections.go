@@ -11,7 +11,8 @@ import (
 
 // checkObjections decides what the mistakes in etcd's configuration mean for the directory as it is.
 // For a member with data, all are warnings. Before a seed is written or released, those that may hide
-// the data or the cluster are refused, and so are those with which etcd would not start.
+// the data or the cluster are refused, and so are those with which etcd would not start. The
+// severities ascend from Harmless over Tolerated and Misleading to Fatal.
 func (a *agent) checkObjections() error {
 	switch a.disk {
 	case decision.DiskEmpty, decision.DiskPrepared, decision.DiskPending, decision.DiskPendingNoRoster, decision.DiskJoining:
@@ -57,8 +58,9 @@ func hasData(dir string) (bool, error) {
 		return false, err
 	}
 	if err != nil {
-		return exit.IsSeed(err, seed.Busy), nil
+		return exit.IsSeed(err, seed.Busy), nil // A directory that is in use counts as data.
 	}
+	// PackageDefault means the cluster of one that a distribution's package starts on localhost.
 	if state.PackageDefault && slices.Contains(state.Members[0].PeerURLs, etcdconf.DefaultPeerURL) {
 		return false, nil
 	}

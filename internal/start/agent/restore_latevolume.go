@@ -53,7 +53,8 @@ func (a *agent) awaitVolume(out decision.Outcome) error {
 	a.join.restartGracePeriod(out)
 	next := time.Now().Add(bootPause)
 	if out.Rule == decision.RuleJustBootedAlone { // a single member has no barrier that listens
-		connected, _ := a.listenForUnlistedEtcd(ctx) // Only the seed must wait for the address.
+		// The error is a missing address for --listen-self. perform waits for that before a seed is written.
+		connected, _ := a.listenForUnlistedEtcd(ctx)
 		if connected {
 			return nil
 		}

@@ -21,7 +21,7 @@ import (
 // These leave the deadline as it is, but are not interrupted by it:
 //   - a read that makes progress (whileProgressing);
 //   - keeping, refusing or revoking the data, and the checks of a restart (outlastsTimeout);
-//   - requests with a short limit of their own, which get the context unlimited: the lookups of a
+//   - requests with a short limit of their own, which get noTimeoutCtx: the lookups of a
 //     plan's checks and of the listen address, all requests of a restart and its forecast, and the
 //     round after a release.
 type timeLimit struct {

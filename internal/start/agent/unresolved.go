@@ -72,8 +72,8 @@ func bypassesSystemResolver(o *peerset.Options) bool {
 
 // unresolvedNames returns the hosts that do not exist according to the system's resolver. A lookup that
 // fails or times out proves nothing.
-func (a *agent) unresolvedNames(ctx context.Context, hosts []string) []string {
-	resolve := a.Discovery.Resolve
+func (n *Node) unresolvedNames(ctx context.Context, hosts []string) []string {
+	resolve := n.Discovery.Resolve
 	if resolve == nil {
 		resolve = net.DefaultResolver.LookupNetIP
 	}
