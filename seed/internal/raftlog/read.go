@@ -42,7 +42,7 @@ type Log struct {
 	RestoredBy34 bool
 	// BootstrapMembers holds the members of the log's first configuration changes.
 	BootstrapMembers []*membership.Member
-	// ReadToEnd means that every record was read, so Last and Commit are those of the log.
+	// ReadToEnd means that every record was read, so LastIndex and Commit are those of the log.
 	ReadToEnd bool
 	LastIndex uint64 // index of the last entry or valid snapshot record
 	// LastTerm is its term.
