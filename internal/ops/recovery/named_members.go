@@ -18,8 +18,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// readMembers reads the old members. It returns a *SkippedError for a cluster of one whose settings name more
-// members. Such clusters can share their ID, as those that a package starts do, and each would restore alone.
+// readMembers reads the old members. It returns a *SkippedError for a cluster of one whose settings name
+// more members. A distribution's package starts such a cluster on each node, all with the same ID. One
+// request would then match them all, and each would restore alone.
 func (s *namedSnapshot) readMembers(state *seed.State) error {
 	if err := s.readLog(state); err != nil {
 		return err
@@ -29,7 +30,7 @@ func (s *namedSnapshot) readMembers(state *seed.State) error {
 	members := slices.DeleteFunc(slices.Clone(s.oldMembers), unknownToRaft)
 	s.startedMembers = restore.Recorded{Members: members, Version: s.dataVersion}.Started()
 	storedAlone := state.Kind == seed.Valid && len(s.startedMembers) == 1
-	if storedAlone && s.isListedWithOthers() && state.Rebirth == "" {
+	if storedAlone && s.isListedWithOthers() && !hasCommitted(state) {
 		size := s.Node.Discovery.Size
 		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", size)}
 	}
@@ -88,7 +89,7 @@ func votersInRaftSnapshot(dataDir string) (int, error) {
 	if fsaccess.CallFailed(err) {
 		return 0, failedRead(dir, err)
 	}
-	for _, entry := range slices.Backward(entries) {
+	for _, entry := range slices.Backward(entries) { // The names sort by term and index.
 		if filepath.Ext(entry.Name()) != ".snap" || !entry.Type().IsRegular() {
 			continue
 		}
