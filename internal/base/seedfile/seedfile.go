@@ -1,0 +1,11 @@
+// Package seedfile has those names in a data directory that package seed writes and other
+// packages put into messages. They are part of the stored format, see docs/design/files.md.
+package seedfile
+
+// The names are relative to the data directory.
+const (
+	Metadata      = "member/etcdinit-seed.json"
+	DiskIDDir     = ".etcdinit-disk"
+	RemovalNote   = ".etcdinit-removal.json"
+	OldDataPrefix = "etcdinit-before-rebirth-" // The old cluster's ID follows.
+)
