@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdinit/etcdinit/internal/base/seedfile"
 	"github.com/etcdinit/etcdinit/internal/base/shell"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -40,6 +41,6 @@ func AsidePath(s *seed.State, suffix string) string {
 // MoveDiskID moves the ID of an empty disk aside, so that the next run makes a new one. The copy
 // in a separate wal-dir may stay: an ID that is on one side only is replaced.
 func MoveDiskID(dataDir string) []string {
-	id := filepath.Join(dataDir, ".etcdinit-disk")
+	id := filepath.Join(dataDir, seedfile.DiskIDDir)
 	return []string{"mv " + shell.Word(id) + " " + shell.Word(id+".copied")}
 }
