@@ -33,7 +33,7 @@ func withFailingLookup(t *testing.T, path string) {
 }
 
 func TestUnreadableFileStopsOnlyAMemberThatNeedsIt(t *testing.T) {
-	t.Parallel()
+	// The test is not parallel, because usedMember changes a variable of etcd's package wal.
 	const (
 		metadata = "etcdinit-seed.json"
 		received = "snap/000000000000005a.snap.db"
@@ -53,7 +53,6 @@ func TestUnreadableFileStopsOnlyAMemberThatNeedsIt(t *testing.T) {
 		{name: "a database that raft has accepted", arrange: undoneInstallation, spoil: withFailingLookup, file: received, stops: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
 			spec := trio(t.TempDir(), "m2")
 			tt.arrange(t, spec)
 			tt.spoil(t, filepath.Join(spec.DataDir, "member", tt.file))

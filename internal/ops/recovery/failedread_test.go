@@ -9,6 +9,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
@@ -20,10 +24,22 @@ func makeUnreadable(t *testing.T, path string) {
 	require.NoError(t, os.Symlink(strings.Repeat("x", 300), path))
 }
 
+// acceptSnapshot appends the record with which raft accepts the leader's snapshot at that index.
+func acceptSnapshot(t *testing.T, dataDir string, index uint64) {
+	t.Helper()
+	log, err := wal.Open(zap.NewNop(), filepath.Join(dataDir, "member", "wal"), &walpb.Snapshot{})
+	require.NoError(t, err)
+	_, _, _, err = log.ReadAll()
+	require.NoError(t, err)
+	record := &walpb.Snapshot{Index: &index, Term: new(uint64(1)), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}
+	require.NoError(t, log.SaveSnapshot(record))
+	require.NoError(t, log.Close())
+}
+
 // A disk that cannot be read reports nothing. Every member must take part, so no other disk can be chosen.
 func TestUnreadableDiskStopsItsRecovery(t *testing.T) {
 	t.Parallel()
-	const received = "member/snap/000000000000005a.snap.db" // Only the check of a start reads it.
+	const received = "member/snap/0000000000000003.snap.db" // Only the check of a start reads it.
 	quorum := func(t *testing.T, o Options) error {
 		_, err := Run(t.Context(), o)
 		return err
@@ -52,6 +68,9 @@ func TestUnreadableDiskStopsItsRecovery(t *testing.T) {
 			n := newNodes(t, 3)[0]
 			plan := n.plan(t)
 			require.NoError(t, plan.Apply(t.Context(), nil))
+			if tt.file == received {
+				acceptSnapshot(t, n.data, 3)
+			}
 			path := filepath.Join(n.data, tt.file)
 			makeUnreadable(t, path)
 
