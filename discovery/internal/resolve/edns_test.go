@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/discovery/internal/dnstest"
+	"github.com/etcdinit/etcdinit/internal/testkit/poll"
 )
 
 // TestEDNSMistaken: a server, or a device on the way, that does not support EDNS0 is asked
@@ -78,10 +79,13 @@ func TestOneLostPacket(t *testing.T) {
 			m.Id++ // the client ignores it
 		}
 	}})
-	p := pass(t, 200*time.Millisecond, s.Addr())
+	p := pass(t, time.Minute, s.Addr())
+	p.ednsWait = time.Millisecond
 	if a, err := p.Ask(t.Context(), "many.example.com", dns.TypeA); err == nil {
 		t.Fatalf("nothing was lost: %v", a)
 	}
+	poll.Until(t, "no query with EDNS0 has arrived", lost.Load)
+	p.ednsWait = time.Minute
 	if a, err := p.Ask(t.Context(), "many.example.com", dns.TypeA); err != nil || len(a.Records) != 40 {
 		t.Errorf("got %d records, %v, want 40", len(a.Records), err)
 	}
@@ -92,7 +96,7 @@ func TestMisplacedOPT(t *testing.T) {
 	s := dnstest.New(t, zone, dnstest.Faults{Rewrite: func(m *dns.Msg) {
 		m.Answer = append([]dns.RR{&dns.OPT{Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeOPT}}}, m.Answer...)
 	}})
-	p := pass(t, time.Second, s.Addr())
+	p := pass(t, time.Minute, s.Addr())
 	if a, err := p.Ask(t.Context(), "b.example.com", dns.TypeA); err == nil || !strings.Contains(err.Error(), "OPT record") {
 		t.Errorf("got %v, %v", a, err)
 	}
@@ -129,7 +133,7 @@ func TestWithheld(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := dnstest.New(t, z, dnstest.Faults{Rewrite: tt.rewrite})
-			p := pass(t, time.Second, s.Addr())
+			p := pass(t, time.Minute, s.Addr())
 			_, err := p.host(t.Context(), "b.example.com")
 			if err == nil {
 				t.Fatal("found")

@@ -25,3 +25,17 @@ func TestDerivedContextsEndAsAfterATimeout(t *testing.T) {
 		assert.Equal(t, io.EOF, context.Cause(ctx))
 	}
 }
+
+func TestOnlyOneRequestTimesOut(t *testing.T) {
+	parent := NewRequests()
+	for range 2 {
+		request, cancel := context.WithTimeout(parent, time.Hour)
+		require.NoError(t, request.Err())
+
+		parent.TimeOut()
+
+		assert.Equal(t, context.DeadlineExceeded, request.Err())
+		assert.NoError(t, parent.Err())
+		cancel()
+	}
+}
