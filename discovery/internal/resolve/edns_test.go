@@ -40,6 +40,9 @@ func TestEDNSMistaken(t *testing.T) {
 			t.Parallel()
 			s := dnstest.New(t, zone, tt.faults)
 			p := pass(t, 2*time.Hour, s.Addr())
+			if tt.faults.DropEDNS {
+				p.ednsWait = 0 // The default must end the wait.
+			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			for i := range 3 {

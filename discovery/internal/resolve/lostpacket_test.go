@@ -28,6 +28,8 @@ func TestNextPassTriesEDNSAgain(t *testing.T) {
 	server.SetFaults(dnstest.Faults{Rewrite: likeConsul})
 	next, err := first.Pass()
 	require.NoError(t, err)
+	next.timeout = time.Minute
+	next.ednsWait = time.Minute
 	answer, err = next.Ask(t.Context(), "two.example.com", dns.TypeA)
 	require.NoError(t, err)
 	assert.Len(t, answer.Records, 2)
