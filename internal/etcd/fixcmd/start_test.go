@@ -17,7 +17,10 @@ func TestWithList(t *testing.T) {
 		run  Invocation
 		want string
 	}{
-		{"etcdinit exec -- etcd --initial-cluster=" + old, Invocation{EtcdStart: exec}, "etcdinit exec -- etcd '--initial-cluster=" + list + "' &"},
+		{
+			"etcdinit exec -- etcd --initial-cluster=" + old, Invocation{EtcdStart: exec},
+			"etcdinit exec -- etcd '--initial-cluster=" + list + "' &",
+		},
 		{"etcdinit exec -- etcd -initial-cluster " + old, Invocation{EtcdStart: exec}, "etcdinit exec -- etcd -initial-cluster '" + list + "' &"},
 		{"etcdinit init --initial-cluster " + old, Invocation{}, "etcdinit init --initial-cluster '" + list + "'"},
 		{"etcdinit init", Invocation{Environ: []string{"ETCD_INITIAL_CLUSTER=" + old}}, "env ETCD_INITIAL_CLUSTER='" + list + "' etcdinit init"},

@@ -177,7 +177,8 @@ func TestProof(t *testing.T) {
 			"proven":        {[]peers{enough, enough}, ended, time.Second, true},
 			"too few disks": {[]peers{{"b": pending(run1)}}, ended, time.Second, true},
 			"a disk is back": {
-				[]peers{{}}, peers{"b": func(p *PeerView) { p.LastProbe.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)},
+				[]peers{{}},
+				peers{"b": func(p *PeerView) { p.LastProbe.Answer.Disk = disks.Disk(p.Member.ID) }, "c": is(Unreachable)},
 				time.Second, false,
 			},
 			"not proven yet":  {[]peers{enough}, ended, time.Second, false},
