@@ -101,7 +101,7 @@ func (a *app) runDefrag(c *cli.Context, o *defragOptions) error {
 	}
 	ctx, cancel := sleep.WithTimeout(c.Context, cfg.timeout)
 	defer cancel()
-	at, err := cfg.search().Wait(ctx, o.dryRun, exit.ReasonDefragDelayed)
+	at, err := cfg.search().Wait(ctx, o.dryRun, exit.ReasonDefragDelayed) // A dry run waits only briefly.
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 
 // forecastFlags are the flags of init that decide what an empty disk does.
 func (o *verifyOptions) forecastFlags() []cli.Flag {
+	// The forecast needs neither --restart-check nor --without. verify adds --etcd-version itself.
 	unused := []string{"restart-check", "etcd-version", "without"}
 	o.parseErrors = make(flagErrors)
 	flags := o.parseErrors.lenient(o.emptyDiskFlags())
@@ -28,7 +29,8 @@ func (o *verifyOptions) forecastFlags() []cli.Flag {
 }
 
 // verifyForecast returns the forecast that a restart with these settings would log, and gives its
-// warnings. The result is nil if the command was not given enough of etcd's settings.
+// warnings. A forecast describes what this node would do if its disk, or all disks, were lost.
+// The result is nil if the command was not given enough of etcd's settings.
 func (a *app) verifyForecast(
 	c *cli.Context, o *verifyOptions, etcd *etcdconf.Config, state *seed.State, answer peerset.Answer,
 ) (*forecast.Forecast, error) {
@@ -54,7 +56,7 @@ func (a *app) verifyForecast(
 	} else if a.settings.FileOf(settings.RestoreVariable) != "" && !a.settings.FromManifest {
 		a.log.Info("the forecast assumes that etcd's unit loads " + filepath.Join(a.ConfigDir, settings.EnvFile))
 	}
-	var seedingErr error
+	var seedingErr error // It is the mistake in the settings that would stop a start on an empty disk.
 	finder := peerset.Finder{Options: cfg.Discovery, Etcd: etcd, Log: a.log}
 	// A size that only the unit sets is no mistake. The forecast treats it as failed discovery.
 	if a.settings.UsesHostFiles && finder.LacksSize() {
