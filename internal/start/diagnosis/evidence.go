@@ -50,7 +50,7 @@ func ownPodUnpublished(e *evidence) bool {
 
 // ownListenerRefuses reports that this pod listens, but can connect neither to itself nor to a peer.
 func ownListenerRefuses(e *evidence) bool {
-	listens := e.BarrierAge > 0 && !e.Dry
+	listens := e.BarrierAge > 0 && !e.Dry // BarrierAge is how long this node has answered its peers.
 	return e.Pod && listens && e.View.SelfProbe.Cause == barrier.CauseConnectionRefused && !e.hasContact()
 }
 
