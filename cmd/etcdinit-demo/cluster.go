@@ -38,8 +38,8 @@ type member struct {
 	name   string
 	addr   netip.Addr
 	dir    string
-	result *agent.Result
-	etcd   *embed.Etcd
+	result *agent.Result // of the last boot
+	etcd   *embed.Etcd   // nil while the member is stopped
 	spans  []span
 }
 
@@ -162,6 +162,7 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 			DNSServers: []netip.AddrPort{c.dns.Addr()},
 			SelfIP:     m.addr, // on separate machines this needs no flag
 		}},
+		// All members share this machine and the ports, so each etcd listens only on its own address.
 		Handoff: handoff.Options{ListenSelf: true, ConfigOut: resolved},
 		Quorum:  agent.QuorumAll,
 	}
