@@ -112,12 +112,14 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	}
 	peers, err := p.peers(ctx, pass, hosts[p.host])
 	if n := p.env.Size; err == nil && n > 0 && len(peers) > n {
-		err = discovery.Check(peers, n)
+		err = discovery.Check(peers, n) // It returns the error for too many peers.
 	}
 	if err == nil {
 		return peers, nil
 	}
 	e := resolve.AsError(err)
+	// These errors reject the records that were received, or find too few (Seen). A cache may have kept
+	// old ones. The other errors are about a single query, and get their hints where they are made.
 	if e.Kind == discovery.Unusable || len(e.Seen) > 0 {
 		e.Hints = dnscache.Hints(trace.Cache(), e.Hints)
 	}
@@ -133,7 +135,7 @@ func (p *provider) peers(ctx context.Context, pass *resolve.Pass, name resolve.H
 			Msg:     p.host + ": " + count.Message(len(addrs), n, "address", "addresses"),
 			Details: []string{"addresses: " + join(addrs)},
 			Hints:   append(resolve.ConsulHints(p.host), count.DNSHints(len(addrs), n, p.env.Pod)...),
-			Seen:    p.byAddress(addrs, 0),
+			Seen:    p.byAddress(addrs, 0), // They are only shown as progress, so they need no TTL.
 		}
 		if len(addrs) == 1 && p.env.Kubernetes(p.host) {
 			e.Hints = slices.Insert(e.Hints, 0,
@@ -261,6 +263,8 @@ func (p *provider) byName(
 		byHost[name] = peer
 	}
 	peers := slices.SortedFunc(maps.Values(byHost), func(a, b discovery.Peer) int { return strings.Compare(a.Host, b.Host) })
+	// A lone peer may be a virtual address in front of the members, like that of a Service. One that has
+	// its own name and several addresses is taken for a real host, for example with both families.
 	unexpectedlyAlone := len(peers) == 1 && p.env.Size != 1
 	if unexpectedlyAlone && (peers[0].Host == p.host || len(addrs) == 1) {
 		advice := "each member's address must be among its addresses"
@@ -308,7 +312,7 @@ func (p *provider) choose(a netip.Addr, ptr resolve.Answer, hosts map[string]res
 	}
 }
 
-// unnamed is the set if no address has a name.
+// unnamed returns the peers if no address has a reverse name, and warns once.
 func (p *provider) unnamed(addrs []netip.Addr, ttl time.Duration) ([]discovery.Peer, error) {
 	peers, err := p.oneFamily(addrs, ttl, "none has a name, so it is unknown which two belong to one member",
 		"add family=4 or family=6, or publish PTR records")
