@@ -91,7 +91,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	request, cancel := dial.WithTimeout(ctx, timeout)
 	defer cancel()
-	text, err := p.get(request, nil)
+	text, err := p.get(request, nil) // nil: there is no earlier answer to compare with.
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	case unfinished:
 		e := p.error(discovery.Retry, "the peers document is incomplete")
 		e.Details = []string{err.Error()}
-		if !errors.Is(err, file.ErrEmpty) {
+		if !errors.Is(err, file.ErrEmpty) { // A document that stays cut off ends as Unusable.
 			e.AtDeadline = discovery.Unusable
 		}
 		return nil, e
@@ -109,7 +109,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		e.Details = []string{err.Error(), fmt.Sprintf("begins with: %q", text[:min(len(text), 60)])}
 		return nil, e
 	}
-	return p.dns.FillFrom(ctx, p.shown, peers, p.env.Size)
+	return p.dns.FillFrom(ctx, p.shown, peers, p.env.Size) // It checks for too few, and adds addresses.
 }
 
 // statusError classifies a status other than 200.
@@ -249,7 +249,7 @@ func (p *provider) dial(ctx context.Context, network, addr string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	resume := dial.Pause(ctx, dial.LookupTime)
+	resume := dial.Pause(ctx, dial.LookupTime) // The lookup does not count for the try's timeout.
 	found, err := pass.Hosts(ctx, []string{host})
 	resume()
 	if err != nil {
@@ -282,7 +282,7 @@ func (p *provider) failed(err error) error {
 	}
 	e := p.error(discovery.Retry, "no answer")
 	e.Err = hosturl.Cause(err)
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok { // this host's clock may not be set yet
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok { // The clock may not be set yet, so retry.
 		e.AtDeadline = discovery.Unusable
 	}
 	return e
