@@ -16,9 +16,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/dnscache"
 )
 
-// notFound is the error for a search that has chosen no name.
+// notFound is the error for a search that has chosen no name. The candidates are the domain as
+// written, and the domain completed with each search domain of resolv.conf.
 func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Error {
-	if s.schemeErr != nil {
+	if s.schemeErr != nil { // choose has already called otherScheme.
 		return s.schemeErr
 	}
 	if e := s.otherScheme(ctx, pass); e != nil {
@@ -26,26 +27,28 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	}
 	written := s.written
 	details := s.details()
+	// Usable records were not chosen, so a failure at an earlier search domain has ruled them out.
 	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && s.eligible(c) })
 	failed := slices.IndexFunc(s.searched, func(c *candidate) bool {
-		if resolve.NotServed(c.err) && !ruledOut { // A refusal matters only if it has ruled out records.
+		if resolve.NotServed(c.err) && !ruledOut { // A zone's own server refuses other zones, which is normal.
 			return false
 		}
 		affectsChoice := s.eligible(c) || written.found()
 		return c.err != nil && affectsChoice
 	})
-	foreign := slices.IndexFunc(s.searched, (*candidate).found)
+	foreign := slices.IndexFunc(s.searched, (*candidate).found) // Records that were not chosen lack this node's address.
 	switch {
-	case written.err != nil && s.writtenFirst:
+	case written.err != nil && s.writtenFirst: // The first query has failed. Its error is returned below.
 	case failed >= 0:
 		c := s.searched[failed]
 		e := resolve.AsError(c.err, s.details(c)...)
+		// Otherwise this is a member in a pod, and the search domain that has failed is the pod's own.
 		if !s.member || written.found() {
 			e.Hints = append(e.Hints, "write the full domain with a final dot, so that the search list is not needed")
 		}
 		return e
 	case foreign >= 0 && !s.pod:
-		// It has no Seen, because those peers may be another cluster's.
+		// Seen stays empty, so progress messages show no peers that may be another cluster's.
 		return &discovery.Error{
 			Kind: discovery.Retry, Negative: true, Msg: "this node's address is not in the SRV records of " + s.searched[foreign].answer.Name,
 			Details: details,
@@ -93,8 +96,8 @@ func (s *search) details(except ...*candidate) (details []string) {
 
 // otherScheme returns the error for records that exist only for the other scheme, or nil.
 func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery.Error {
-	s.schemeChecked = true
-	if s.written.other == "" {
+	s.schemeChecked = true     // choose calls this at most once, and keeps the result in schemeErr.
+	if s.written.other == "" { // The option service has set the label, so there is no other one.
 		return nil
 	}
 	swapped := *s
@@ -107,7 +110,7 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 	if c == nil {
 		return nil
 	}
-	// The records may have appeared between the two queries.
+	// c is swapped, so c.other is the label of etcd's own scheme. Its records may have appeared meanwhile.
 	own, err := pass.Ask(ctx, c.owner(c.other), dns.TypeSRV)
 	if err != nil || own.Outcome == resolve.Found {
 		return nil //nolint:nilerr // a failed query does not show that the scheme is wrong
@@ -128,6 +131,7 @@ func (c *candidate) swapped() *candidate {
 }
 
 // wrongScheme is the error for records under the label of the other scheme, and none under the right one.
+// a is the negative answer. Caches may repeat it for a.Minimum, so the error is not final until then.
 func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
 	peer := "http"
 	there := "https"

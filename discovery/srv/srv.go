@@ -39,8 +39,8 @@ type provider struct {
 // maxName is the length of the longest name in DNS.
 const maxName = 253
 
-// clientTime limits the question for client records, which are optional. If the addresses take longer,
-// the server may only be slow, so the time begins when they have arrived.
+// clientTime limits the query for client records, which are optional. If the peers' addresses take
+// longer than that, the server is slow, so the query gets this time again once they have arrived.
 const clientTime = time.Second
 
 // New is the discovery.Factory of
@@ -128,7 +128,7 @@ func (p *provider) labels(service, name, client string) error {
 		p.other = ""
 	}
 	switch {
-	case client == "off", client == "" && len(p.env.ClientURLs) > 0: // this node's are known, and the others' are not needed
+	case client == "off", client == "" && len(p.env.ClientURLs) > 0: // This node knows its client URLs, and needs no others.
 	case client == "":
 		p.client = ssl("etcd-client", p.env.ClientScheme == "https")
 	default:
@@ -153,7 +153,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		return nil, resolve.AsError(err, "looking for: "+p.owner(p.service))
 	}
 	s := p.newSearch()
-	c := s.choose(ctx, pass)
+	c := s.choose(ctx, pass) // c is a copy of p for the full name that has the records, with its reply.
 	if c == nil {
 		return nil, docker(pass, s.notFound(ctx, pass))
 	}
@@ -161,7 +161,7 @@ func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 		logonce.Info(p.env.Log, "found the SRV records below the search domain "+c.searchDomain+": "+c.answer.Name)
 	}
 	peers, err := c.read(ctx, pass, c.reply)
-	marked := peers
+	marked := peers // After an error, the peers that were seen so far get the search domain.
 	if e, ok := errors.AsType[*discovery.Error](err); ok {
 		marked = e.Seen
 	}
@@ -178,7 +178,7 @@ func (p *provider) read(ctx context.Context, pass *resolve.Pass, r reply) ([]dis
 		return nil, err
 	}
 	addresses := func() error {
-		if r.targets != nil {
+		if r.targets != nil { // The choice of the name has already looked up the addresses.
 			return p.addresses(r.answer, *r.targets, peers)
 		}
 		return p.addresses(r.answer, resolveTargets(ctx, pass, r.answer), peers)
@@ -218,7 +218,8 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 		resolved <- panics.Try(addresses)
 		wait := clientTime - time.Since(began)
 		deadline, limited := ctx.Deadline()
-		if wait < 0 && (!limited || time.Until(deadline) > clientTime) { // a restart has no time for that
+		// The query gets its time again only if the deadline allows it. That of a restart is too short.
+		if wait < 0 && (!limited || time.Until(deadline) > clientTime) {
 			wait = clientTime
 		}
 		_ = sleep.For(soon, wait) // an error means that the answer has arrived
@@ -238,8 +239,8 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 	return nil
 }
 
-// clients adds the published client URLs of the peers. For the other peers, Await uses
-// listen-client-urls.
+// clients adds the published client URLs of the peers. For the other peers,
+// discovery.Await derives them from listen-client-urls.
 func (p *provider) clients(a resolve.Answer, peers []discovery.Peer) {
 	p.env.Log.Debug("asked for client URLs", zap.String("name", a.Name), zap.String("answer", a.Summary()))
 	for _, rr := range a.Records {
