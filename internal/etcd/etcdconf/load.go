@@ -50,7 +50,7 @@ func Load(file string, flags []Flag, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Objections.RefusalAtLeast(Harmless); err != nil {
+	if err := c.Objections.RefusalAtLeast(Harmless); err != nil { // Harmless is the lowest severity.
 		return nil, err
 	}
 	return c, nil
@@ -82,6 +82,7 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 		}
 		s := setting{f.Value, originFlag, "flag --" + f.Name}
 		if k.kind == boolean && f.Value == "" {
+			// CheckVersion returns this error if no etcd will get the flag and exit on it.
 			c.emptyBooleanErr = withHint(invalid(s.place, k.checkValue("")), "write =true or =false, or remove the flag")
 			c.Objections.Add(Fatal, c.emptyBooleanErr)
 			continue
@@ -103,7 +104,7 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 // known one is set, too.
 func (c *Config) checkVariableNames(env map[string]string) {
 	known := allKeys()
-	onlyInFile := func(name string) bool { return strings.HasPrefix(name, "!") } // see allKeys
+	onlyInFile := func(name string) bool { return strings.HasPrefix(name, "!") } // "!" marks a key without a flag.
 	names := append(slices.DeleteFunc(sortedKeys(known), onlyInFile), "config-file")
 	for _, name := range sortedKeys(env) {
 		given, forEtcd := strings.CutPrefix(name, "ETCD_")
@@ -172,7 +173,7 @@ func (c *Config) fromFile() error {
 		isZero := k.kind == integer && value == "0"
 		isOff := k.kind == boolean && value == "false"
 		if isZero || isOff {
-			value = "" // treated as absent
+			value = "" // The checks treat an empty value as a setting that is not in use.
 		}
 		if value == "" && !d.has(k.yamlPath()) {
 			continue
