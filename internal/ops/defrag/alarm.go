@@ -62,7 +62,7 @@ func (r *run) testWrites(ctx context.Context, s survey, q quotas) *exit.Error {
 	for _, m := range s.includedVoters() {
 		err := r.conn.Cluster.TestWrite(ctx, m.Member, size)
 		if errors.Is(err, etcdclient.ErrNoSpace) {
-			r.result.Disarmed = false
+			r.result.Disarmed = false // The write has raised the alarm again.
 			refusing = append(refusing, m)
 		} else if err != nil {
 			return r.requestError(err)
@@ -81,7 +81,7 @@ func (r *run) alarmReturned(ctx context.Context, refusing survey, q quotas, size
 	var details []string
 	for _, m := range refusing {
 		now, err := r.conn.Cluster.StatusOf(ctx, m.Member)
-		if err != nil || !slices.Contains(now.Alarms, m.spaceAlarm()) {
+		if err != nil || !slices.Contains(now.Alarms, m.spaceAlarm()) { // It is not known to have raised it.
 			continue
 		}
 		details = append(details, usage(m.name(), now.DBSize, q[m.ID]))
@@ -95,7 +95,7 @@ func (r *run) alarmReturned(ctx context.Context, refusing survey, q quotas, size
 			Hints: append(r.spaceHints(), "if a database is well below its quota, restart that member and run this again"),
 		}
 	}
-	// Without these alarms, writes work through the other members until a client uses one of these.
+	// Clearing their alarms lets the cluster accept writes again, until one goes through a stale member.
 	for _, m := range stale {
 		if err := r.conn.Cluster.Disarm(ctx, m.spaceAlarm()); err != nil {
 			details = append(details, exit.Detail("error", err.Error()))
@@ -150,7 +150,7 @@ func (q quotas) testSize(s survey) int64 {
 			return 0 // Without this member's quota, no size is certain to fit.
 		}
 		if quota > 0 {
-			size = min(size, (quota-m.status.DBSize)/2)
+			size = min(size, (quota-m.status.DBSize)/2) // The other half is a margin.
 		}
 	}
 	return size
