@@ -25,11 +25,13 @@ func (s *namedSnapshot) readMembers(state *seed.State) error {
 	if err := s.readLog(state); err != nil {
 		return err
 	}
-	// The database may have members from before a restore by etcdctl 3.4, see seed.Voters.
+	// After a restore by etcdctl 3.4, the database may still list earlier members. Raft does not have them, so
+	// they are missing from ownReport.Voters, which readLog has just set.
 	unknownToRaft := func(m seed.Member) bool { return !m.IsLearner && !slices.Contains(s.ownReport.Voters, m.ID.String()) }
 	members := slices.DeleteFunc(slices.Clone(s.oldMembers), unknownToRaft)
 	s.startedMembers = restore.Recorded{Members: members, Version: s.dataVersion}.Started()
 	storedAlone := state.Kind == seed.Valid && len(s.startedMembers) == 1
+	// An interrupted commit must be finished in any case.
 	if storedAlone && s.isListedWithOthers() && !hasCommitted(state) {
 		size := s.Node.Discovery.Size
 		return &SkippedError{fmt.Sprintf("the data has one member, but the settings have %d; if no other node is left, set --size 1", size)}
@@ -61,8 +63,8 @@ func (s *namedSnapshot) CheckPlan(plan *seed.Plan) error {
 	}
 }
 
-// checkOldQuorum keeps a damaged disk from leaving out a quorum of the old cluster. It permits fewer
-// members than voters, because some may have been removed since the raft snapshot.
+// checkOldQuorum keeps a damaged disk from leaving out a quorum of the old cluster. oldVoters is from its raft
+// snapshot, or 0. Fewer members than that are permitted, because some may have been removed since.
 func (s *namedSnapshot) checkOldQuorum(plan *seed.Plan) error {
 	leftOut := s.oldVoters - len(plan.Members)
 	if leftOut < etcdclient.Quorum(s.oldVoters) {
@@ -83,9 +85,10 @@ func (s *namedSnapshot) checkOldQuorum(plan *seed.Plan) error {
 func votersInRaftSnapshot(dataDir string) (int, error) {
 	dir := filepath.Join(dataDir, "member", "snap")
 	failedRead := func(path string, err error) error {
+		// The kind Write stands for any failed system call, and ReadError marks this one as a read.
 		return &seed.Error{Kind: seed.Write, Msg: "cannot read " + path, Err: &fsaccess.ReadError{Err: err}}
 	}
-	entries, err := os.ReadDir(dir) // The directory may be lost with the database.
+	entries, err := os.ReadDir(dir) // The directory may be missing, which CallFailed ignores.
 	if fsaccess.CallFailed(err) {
 		return 0, failedRead(dir, err)
 	}
