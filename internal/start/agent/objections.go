@@ -19,7 +19,7 @@ func (a *agent) checkObjections() error {
 		if err := a.Etcd.Objections.RefusalAtLeast(etcdconf.Misleading); err != nil {
 			return err
 		}
-	default:
+	default: // The other disks only get the warnings below.
 	}
 	for _, objection := range a.Etcd.Objections {
 		a.warnOf(objection.Warning())
@@ -53,7 +53,7 @@ func CheckIgnoredDataDir(etcd *etcdconf.Config) error {
 // hasData reports whether a directory has an etcd's files, other than a package's default cluster.
 // It fails only if a read has failed, which leaves the answer unknown.
 func hasData(dir string) (bool, error) {
-	state, err := seed.Inspect(dir, "")
+	state, err := seed.Inspect(dir, "" /* walDir */)
 	if exit.IsFailedRead(err) {
 		return false, err
 	}
@@ -82,7 +82,7 @@ func (a *agent) checkObjectionsBefore(out decision.Outcome) error {
 // startsEmptyCluster reports whether a decision leads to a new cluster without a snapshot. A node that
 // is set up neither to join nor to restore gets there as soon as it has found no running cluster.
 func (a *agent) startsEmptyCluster(out decision.Outcome) bool {
-	if out.Rule == decision.RuleWaitForPeers {
+	if out.Rule == decision.RuleWaitForPeers { // No running cluster was found, but some peers are not ready.
 		return !a.mayJoin() && a.Restore == nil
 	}
 	bootstraps := out.Step == decision.StepPrepare || startsCluster(out.Step)
