@@ -25,7 +25,7 @@ func (t *Tracker) checkPermission(ctx context.Context) error {
 	if etcdclient.ReasonOf(err) == etcdclient.Denied {
 		return err
 	}
-	return nil
+	return nil // Any other error leaves the question open until the next poll.
 }
 
 // checkSize sets DBSize and checks the quota. The database must fit here before anything is changed.
@@ -42,12 +42,12 @@ func (t *Tracker) checkSize(ctx context.Context) {
 
 // checkQuota finds a quota that is smaller than the cluster's database. The new member would raise
 // an alarm that makes the whole cluster read-only. If no quota is set here, etcd may still get one
-// from a setting that etcdinit cannot see. Without ConfigComplete, that case is only a warning.
+// from a setting that etcdinit cannot see. Unless ConfigComplete rules that out, it is only a warning.
 //
 // While a replacement waits for an alarm, the quota is not checked. The database may exceed the
 // quota of every member, and it shrinks when the operator ends the alarm.
 func (t *Tracker) checkQuota() {
-	quota, set := t.node.Etcd.Quota()
+	quota, set := t.node.Etcd.Quota() // Unless it is set, quota is etcd's default.
 	exceeds := t.DBSize >= quota && t.Cause.Kind != VoterAlarm
 	t.Running.OverLocalQuota = exceeds && (set || t.node.ConfigComplete)
 	t.MayExceedQuota = exceeds && !t.Running.OverLocalQuota
@@ -80,7 +80,7 @@ func RequiresVersion(member string) bool { return etcdversion.Parse(member).Cras
 func (t *Tracker) checkUnknownVersion(ctx context.Context) Cause {
 	for m, s := range t.voterStatuses(ctx) {
 		if etcdversion.Parse(s.Version).NewerThanKnown() {
-			t.UntestedVersion = s.Version
+			t.UntestedVersion = s.Version // It only causes a warning.
 		}
 		if RequiresVersion(s.Version) {
 			return Cause{Kind: NeedsVersion, Member: m, Version: s.Version}
@@ -119,7 +119,7 @@ func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 	case here.Minor() < there.Minor() && oldest.StorageVersion == "":
 		// Before 3.6, etcd reports no storage version. The data has the minor of the oldest server.
 		return Cause{Kind: EtcdTooOld, Member: member, Version: oldest.Version}
-	case here.Minor() > there.Minor()+1:
+	case here.Minor() > there.Minor()+1: // etcd upgrades by one minor at a time.
 		return Cause{Kind: EtcdTooNew, Member: member, Version: oldest.Version}
 	case here.RefusesV2Keys() && there.HasV2API() && !t.node.Etcd.SkipsV2Check():
 		return t.checkV2Keys(ctx)
@@ -128,7 +128,7 @@ func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 }
 
 // checkV2Keys looks for a voter with keys of the v2 API. etcd 3.6 exits when the leader sends them.
-// It finds such keys only on members that serve the v2 API.
+// It finds such keys only on members that serve the v2 API. A failed request does not block the join.
 func (t *Tracker) checkV2Keys(ctx context.Context) Cause {
 	for m := range t.voterStatuses(ctx) {
 		for _, endpoint := range etcdclient.TLSFirst(etcdclient.EndpointsOf(m)) {
