@@ -33,10 +33,9 @@ type Start struct {
 	// Withdrawn are the clusters whose seed was withdrawn on this disk. They are only reported, because
 	// other members need them to withdraw their own seeds.
 	Withdrawn []string
-	// LogPosition is what this disk has of a cluster that a recovery restores. This run only reports
-	// it.
+	// LogPosition is how far this disk's log of the old cluster goes, during a recovery. It is only reported.
 	LogPosition *LogPosition
-	// Restore is this member's choice for a restore. This run only reports it.
+	// Restore is this member's choice of a snapshot to restore. It is only reported to the peers.
 	Restore Restore
 }
 
@@ -59,7 +58,7 @@ type peerState struct {
 	committedToMyRoster bool          // once set, it stays set
 	listKey             string        // what an etcd of this agent's cluster lists
 	listSince           time.Duration // when that list was first seen
-	listStable          bool          // see PeerView.StableList
+	listStable          bool          // whether that list can be trusted not to be from a log replay
 }
 
 // NewMachine starts in the state of the disk.
@@ -147,6 +146,7 @@ func (m Machine) observePeer(k *peerState, s *ProbeResult, now, took time.Durati
 		k.listKey = list
 		k.listSince = now
 	}
+	// An etcd that replays its log briefly shows an old list, so a list must last for stableListTime.
 	// The answer may be as old as its round, so that time does not count.
 	seenTwice := now-took-k.listSince >= stableListTime
 	k.listStable = list != "" && (seenTwice || m.allStarted(s.Members))
@@ -172,7 +172,7 @@ func (m Machine) allStarted(list []Member) bool {
 		if i < 0 {
 			return false
 		}
-		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != ""
+		inRoster := m.Roster == nil || m.Roster.Disk(p.ID) != "" // --without may leave members out.
 		if inRoster && p.ID != m.Plan.SelfID && !list[i].Started {
 			return false
 		}
@@ -356,7 +356,7 @@ func (m Machine) agreed(k *peerState, p []ProposalEntry, r roster.Roster) bool {
 		return slices.Equal(k.lastProbe.Answer.Proposal, p)
 	case IsCommitted:
 		return k.lastProbe.Answer.Roster.Equal(r)
-	case OtherCluster:
+	case OtherCluster: // Before this disk is committed, every etcd has this status.
 		return k.lastProbe.ClusterID == formatID(r.ClusterID(m.Plan.Digest))
 	case Unreachable, UnknownProcess, WrongMember, OtherPlan, IsWaiting, IsReleased,
 		ListInconclusive, ListsMeAsUnstarted, ListsMeAsStarted, DoesNotListMe, ThisRun, Duplicate:
@@ -371,7 +371,7 @@ func (m Machine) View() View {
 		Fresh: m.roundIsFresh, SelfStatus: m.selfStatus(), SelfProbe: m.selfProbe, Peers: make([]PeerView, len(m.peers)),
 	}
 	p := m.proposal()
-	if p != nil {
+	if p != nil { // Until the commit, the view shows the proposed roster.
 		v.Roster = rosterOf(p)
 		v.ClusterID = formatID(v.Roster.ClusterID(m.Plan.Digest))
 	}

@@ -26,8 +26,8 @@ const (
 	// connection, and may open the next before the last one has ended here.
 	maxPerHost  = 2 * MaxMembers
 	maxRequests = MaxMembers
-	// maxHeldRequests is how many requests of etcds are held at a time, so that they leave connections
-	// for agents. Each member sends up to eight.
+	// maxHeldRequests is how many raft requests get a delayed answer at a time, so that they leave connections
+	// for agents. The delay keeps an etcd with TLS from dialing again at once. Each member sends up to eight.
 	maxHeldRequests = maxPerHost / 2
 	// maxSnapshotReaders is how many peers may read a snapshot at the same time; others try again
 	// later.
@@ -42,14 +42,14 @@ const (
 	refusedHeader = "Etcdinit-Refused"
 	// busyHeader distinguishes the 503 of an agent from that of a proxy whose backend is down.
 	busyHeader = "Etcdinit-Busy"
-	// lookupHeader goes with busyHeader, and has the expired lookup that keeps the client's certificate
-	// from being checked.
+	// lookupHeader goes with busyHeader. Checking a client's certificate may need a DNS lookup, and the
+	// header describes the one that has timed out.
 	lookupHeader = "Etcdinit-Lookup"
 	maxRefusal   = 2 << 10
 )
 
 // answerFunc returns the answer for a peer, and a function that records that it was sent. If the
-// answer is nil, the peer must ask again later. known means that the request had an announcement.
+// answer is nil, the peer must ask again later. known means that the request had a valid announcement.
 type answerFunc func(c announcement, known bool) (a *Answer, sent func())
 
 // server answers peers on the member's listen-peer-urls.
@@ -76,7 +76,7 @@ func serve(
 	onRefusal func(c announcement, known bool, reason refusal),
 	onRaftRequest func(h http.Header, unverified bool), z *zap.Logger,
 ) (*server, error) {
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	life, stop := context.WithCancel(context.WithoutCancel(ctx)) // Only close stops the server.
 	s := &server{
 		raftSlots: make(chan struct{}, maxHeldRequests), closing: life.Done(), signalClosing: stop,
 		requestSlots: make(chan struct{}, maxRequests), snapshotSlots: make(chan struct{}, maxSnapshotReaders),
@@ -115,8 +115,8 @@ func serve(
 	return s, nil
 }
 
-// ServeHTTP knows only these paths. It never answers anything else with 200, 403 or 410:
-// running etcds of the cluster call this address too, and a 403 makes them stop.
+// ServeHTTP serves the state and the snapshot. It never answers anything else with 200, 403 or 410:
+// running etcds of the cluster send requests to this address too, and a 403 makes them stop.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close") // an etcd must dial for each request, which shows where its name leads
 	if strings.HasPrefix(r.URL.Path, raftPath) {
@@ -141,7 +141,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, known := parseAnnouncement(r.Header.Get(announcementHeader))
-	reason, expired := s.checkClient(r, sourceCheckTime)
+	reason, expired := s.checkClient(r, sourceCheckTime) // expired is a DNS lookup's timeout.
 	if expired != nil {
 		text := sanitize(expired.Error())
 		s.onRefusal(c, known, refusal{reason: text, cause: CauseLookupExpired})
