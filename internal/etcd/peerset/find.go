@@ -38,7 +38,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 	var mismatch error  // from the last complete answer
 	var withoutSelf Set // the peers of that answer
 	for {
-		traced, trace := dnscache.WithTrace(ctx)
+		traced, trace := dnscache.WithTrace(ctx)    // trace notes whether a DNS cache answers.
 		forgetMismatch := func() { mismatch = nil } // A newer, incomplete answer replaces it.
 		peers, err := f.awaitPeers(traced, provider, forgetMismatch)
 		switch {
@@ -118,7 +118,8 @@ func RecheckAfter(ttl time.Duration) time.Duration {
 	return min(max(ttl, MinRecheck), maxRecheck)
 }
 
-// FinalError turns an error into its final form when the time is over.
+// FinalError returns the error to report when the time is over. A retryable error of discovery may name
+// another kind for that case in AtDeadline.
 func FinalError(err error) error {
 	e, ok := errors.AsType[*discovery.Error](err)
 	if !ok || e.AtDeadline == 0 {
@@ -136,7 +137,7 @@ func (f *Finder) LacksSize() bool {
 	}
 	provider, err := f.Registry.Open(f.Source, f.Env())
 	if err != nil {
-		return false
+		return false // The source is not valid.
 	}
 	sized, ok := provider.(discovery.Sized)
 	return !ok || !sized.Sized()
@@ -173,7 +174,7 @@ func (f *Finder) CurrentSet(ctx context.Context, provider discovery.Provider, re
 	return f.Identify(Answer{Peers: peers, Err: err})
 }
 
-// CurrentPeers is Ask without a time limit of its own. It returns the whole set, or a part of it with the error.
+// CurrentPeers asks once, limited only by ctx. It returns the whole set, or a part of it with the error.
 func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, retry bool) ([]discovery.Peer, error) {
 	if f.FromInitialCluster() {
 		return f.listedPeers(ctx), nil
@@ -197,7 +198,7 @@ func (f *Finder) CurrentPeers(ctx context.Context, provider discovery.Provider, 
 	options := discovery.AwaitOptions{Size: f.Size, Env: f.Env(), AsSeen: true, OnProgress: onProgress}
 	peers, err := discovery.Await(ctx, provider, options)
 	if err != nil {
-		return seen, cmp.Or(last, err)
+		return seen, cmp.Or(last, err) // err may only report the cancellation above.
 	}
 	return peers, nil
 }
