@@ -28,8 +28,8 @@ func (s *search) emptyHints(ctx context.Context, pass *resolve.Pass) []string {
 	written := s.written
 	p := written.provider
 	empty := slices.DeleteFunc(s.all(), func(c *candidate) bool { return !c.empty() })
-	firstLookupFailed := written.err != nil && s.writtenFirst
-	if len(empty) == 0 || (firstLookupFailed && !s.pod) { // No answer has shown that records are missing.
+	firstLookupFailed := written.err != nil && s.writtenIsAskedFirst
+	if len(empty) == 0 || (firstLookupFailed && !s.inPod) { // No answer has shown that records are missing.
 		return nil
 	}
 	var domain []string

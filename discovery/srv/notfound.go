@@ -28,26 +28,26 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	written := s.written
 	details := s.details()
 	// Usable records were not chosen, so a failure at an earlier search domain has ruled them out.
-	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && s.eligible(c) })
+	ruledOut := slices.ContainsFunc(s.searched, func(c *candidate) bool { return c.found() && s.countsWithoutNodeAddress(c) })
 	failed := slices.IndexFunc(s.searched, func(c *candidate) bool {
 		if resolve.NotServed(c.err) && !ruledOut { // A zone's own server refuses other zones, which is normal.
 			return false
 		}
-		affectsChoice := s.eligible(c) || written.found()
+		affectsChoice := s.countsWithoutNodeAddress(c) || written.found()
 		return c.err != nil && affectsChoice
 	})
 	foreign := slices.IndexFunc(s.searched, (*candidate).found) // Records that were not chosen lack this node's address.
 	switch {
-	case written.err != nil && s.writtenFirst: // The first query has failed. Its error is returned below.
+	case written.err != nil && s.writtenIsAskedFirst: // The first query has failed. Its error is returned below.
 	case failed >= 0:
 		c := s.searched[failed]
 		e := resolve.AsError(c.err, s.details(c)...)
 		// Otherwise this is a member in a pod, and the search domain that has failed is the pod's own.
-		if !s.member || written.found() {
+		if !s.hasMemberSettings || written.found() {
 			e.Hints = append(e.Hints, "write the full domain with a final dot, so that the search list is not needed")
 		}
 		return e
-	case foreign >= 0 && !s.pod:
+	case foreign >= 0 && !s.inPod:
 		// Seen stays empty, so progress messages show no peers that may be another cluster's.
 		return &discovery.Error{
 			Kind: discovery.Retry, Negative: true, Msg: "this node's address is not in the SRV records of " + s.searched[foreign].answer.Name,
@@ -67,7 +67,7 @@ func (s *search) notFound(ctx context.Context, pass *resolve.Pass) *discovery.Er
 	if e.Kind == discovery.Retry {
 		e.Hints = slices.Concat(e.Hints, s.emptyHints(ctx, pass))
 	}
-	if !s.pod && !strings.Contains(written.domain, ".") { // The records of a short name are below a search domain.
+	if !s.inPod && !strings.Contains(written.domain, ".") { // The records of a short name are below a search domain.
 		for _, c := range s.searched {
 			e.Hints = dnscache.Hints(c.answer.Cache, e.Hints)
 		}
@@ -89,7 +89,7 @@ func (s *search) details(except ...*candidate) (details []string) {
 		default:
 			result = c.answer.Summary()
 		}
-		details = append(details, fmt.Sprintf("searched: %s (%s)", c.owner(c.service), result))
+		details = append(details, fmt.Sprintf("searched: %s (%s)", c.recordName(c.service), result))
 	}
 	return details
 }
@@ -111,7 +111,7 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 		return nil
 	}
 	// c is swapped, so c.other is the label of etcd's own scheme. Its records may have appeared meanwhile.
-	own, err := pass.Ask(ctx, c.owner(c.other), dns.TypeSRV)
+	own, err := pass.Ask(ctx, c.recordName(c.other), dns.TypeSRV)
 	if err != nil || own.Outcome == resolve.Found {
 		return nil //nolint:nilerr // a failed query does not show that the scheme is wrong
 	}
@@ -149,9 +149,9 @@ func (p *provider) wrongScheme(a, other resolve.Answer) *discovery.Error {
 	}
 }
 
-// docker adds advice if Docker's own DNS was asked, which has no SRV records for its
+// withDockerHint adds advice if Docker's own DNS was asked, which has no SRV records for its
 // containers.
-func docker(pass *resolve.Pass, e *discovery.Error) error {
+func withDockerHint(pass *resolve.Pass, e *discovery.Error) error {
 	own := netip.AddrFrom4([4]byte{127, 0, 0, 11})
 	if slices.ContainsFunc(pass.Servers(), func(s netip.AddrPort) bool { return s.Addr() == own }) {
 		e.Hints = slices.Insert(e.Hints, 0, "127.0.0.11 is Docker's own DNS, which has no SRV records for containers: "+

@@ -84,8 +84,8 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 		return nil, err
 	}
 	for _, name := range []string{p.service, p.other, p.client} {
-		if len(p.owner(name)) > maxName {
-			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.owner(name))
+		if len(p.recordName(name)) > maxName {
+			return nil, fmt.Errorf("the name %s is longer than 253 characters", p.recordName(name))
 		}
 	}
 	o.Source = *source
@@ -137,8 +137,8 @@ func (p *provider) labels(service, name, client string) error {
 	return nil
 }
 
-// owner is the name with the records of a label.
-func (p *provider) owner(label string) string {
+// recordName is the name with the records of a label.
+func (p *provider) recordName(label string) string {
 	return "_" + label + "._tcp." + p.domain
 }
 
@@ -150,12 +150,12 @@ func (p *provider) owner(label string) string {
 func (p *provider) Discover(ctx context.Context) ([]discovery.Peer, error) {
 	pass, err := p.dns.Pass()
 	if err != nil {
-		return nil, resolve.AsError(err, "looking for: "+p.owner(p.service))
+		return nil, resolve.AsError(err, "looking for: "+p.recordName(p.service))
 	}
 	s := p.newSearch()
 	c := s.choose(ctx, pass) // c is a copy of p for the full name that has the records, with its reply.
 	if c == nil {
-		return nil, docker(pass, s.notFound(ctx, pass))
+		return nil, withDockerHint(pass, s.notFound(ctx, pass))
 	}
 	if c.searchDomain != "" {
 		logonce.Info(p.env.Log, "found the SRV records below the search domain "+c.searchDomain+": "+c.answer.Name)
@@ -225,7 +225,7 @@ func (p *provider) addressesAndClients(ctx context.Context, pass *resolve.Pass, 
 		_ = sleep.For(soon, wait) // an error means that the answer has arrived
 		cancel()
 	}()
-	clients, clientErr := pass.Ask(soon, p.owner(p.client), dns.TypeSRV)
+	clients, clientErr := pass.Ask(soon, p.recordName(p.client), dns.TypeSRV)
 	if err := (<-resolved).Get(); err != nil {
 		return err
 	}

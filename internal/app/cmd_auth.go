@@ -39,11 +39,11 @@ another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refus
 		flags: o.clusterFlags(defaultTimeout),
 		run:   func(c *cli.Context) error { return a.runAuthEnable(c, &o) },
 
-		mainFlags: []string{
+		shortHelpFlags: []string{
 			"config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip", "data-dir", "output",
 		},
-		hostFiles: settings.UnlessClusterGiven,
-		inherits:  clusterSettings(),
+		readsHostConfig:  settings.UnlessClusterGiven,
+		settingsFromHost: clusterSettings(),
 
 		takesEtcdArguments: true,
 	}

@@ -68,12 +68,12 @@ no room, or the alarm stays.`,
 			}),
 		run: func(c *cli.Context) error { return a.runDefrag(c, &o) },
 
-		mainFlags: []string{
+		shortHelpFlags: []string{
 			"min-free", "compact", "config-file", "endpoints", "password-file", "user", "size", "discovery", "timeout", "self-ip",
 		},
-		heading:   headingDaily,
-		hostFiles: settings.UnlessClusterGiven,
-		inherits:  append(clusterSettings(), "min-free"),
+		heading:          headingDaily,
+		readsHostConfig:  settings.UnlessClusterGiven,
+		settingsFromHost: append(clusterSettings(), "min-free"),
 		flagHints: map[string]string{
 			// etcdctl defrag has this flag.
 			"cluster": "leave out --cluster; etcdinit defrag always takes all members of the cluster",

@@ -34,12 +34,12 @@ write failed.`,
 		},
 		run: func(c *cli.Context) error { return a.runSnapshotInit(c, &o) },
 
-		hasLocation: true,
+		takesSnapshotLocation: true,
 	}
 }
 
 func (a *app) runSnapshotInit(c *cli.Context, o *snapshotInitOptions) error {
-	store, err := a.storeArgument(c, a.s3Options(locationOptions{}, 0))
+	store, err := a.storeOfLocationArgument(c, a.s3Options(locationOptions{}, 0))
 	if err != nil {
 		return err
 	}

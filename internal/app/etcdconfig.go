@@ -12,10 +12,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
-// readEtcd reads etcd's configuration as etcd would. command is the etcd command line that will be run,
-// or nil. Its flags count like flags of this program. readEtcd fails only for a file that cannot be
+// readEtcdConfig reads etcd's configuration as etcd would. command is the etcd command line that will be run,
+// or nil. Its flags count like flags of this program. readEtcdConfig fails only for a file that cannot be
 // read. The caller decides what the result's Objections mean.
-func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, error) {
+func (a *app) readEtcdConfig(c *cli.Context, command []string) (*etcdconf.Config, error) {
 	objections := a.checkVariables()
 	file, flags, err := etcdSettings(c, command)
 	objections.Add(etcdconf.Fatal, err)
@@ -30,20 +30,20 @@ func (a *app) readEtcd(c *cli.Context, command []string) (*etcdconf.Config, erro
 	return etcd, nil
 }
 
-// strictEtcdConfig is readEtcd for a command with which people check a configuration. Even a
+// strictEtcdConfig is readEtcdConfig for a command with which people check a configuration. Even a
 // harmless mistake is an error.
 func (a *app) strictEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
-	etcd, err := a.readEtcd(c, nil)
+	etcd, err := a.readEtcdConfig(c, nil)
 	if err != nil {
 		return nil, err
 	}
 	return etcd, etcd.Objections.RefusalAtLeast(etcdconf.Harmless)
 }
 
-// memberEtcdConfig is readEtcd for a command that works on this node's member and does not start it. A mistake
+// memberEtcdConfig is readEtcdConfig for a command that works on this node's member and does not start it. A mistake
 // that etcd tolerates is a warning, unless it may be the reason why the data directory has no member.
 func (a *app) memberEtcdConfig(c *cli.Context) (*etcdconf.Config, error) {
-	etcd, err := a.readEtcd(c, nil)
+	etcd, err := a.readEtcdConfig(c, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +85,6 @@ func etcdSettings(c *cli.Context, command []string) (file string, flags []etcdco
 			flags = append(flags, etcdconf.Flag{Name: f.Name, Value: value})
 		}
 	}
-	flags = append(flags, givenOtherFlags(c)...)
+	flags = append(flags, givenPassthroughFlags(c)...)
 	return cmp.Or(c.String("config-file"), file), flags, err
 }

@@ -59,7 +59,7 @@ func flagsFirst(program *cli.App, commands []command, args []string) []string {
 // flagWords is 2 if word is a flag whose value is the next word, and otherwise 1.
 func flagWords(flags []cli.Flag, word string) int {
 	for _, f := range flags {
-		if other := asOtherFlag(f); other != nil && other.boolean {
+		if other := asPassthroughFlag(f); other != nil && other.boolean {
 			continue
 		}
 		doc, ok := f.(cli.DocGenerationFlag)

@@ -44,9 +44,9 @@ func (f *urlsFlag) String() string {
 	return (*f)[len(*f)-1]
 }
 
-// otherEtcdFlags returns hidden flags for the rest of etcd's command line. A name that is in own keeps
+// passthroughFlags returns hidden flags for the rest of etcd's command line. A name that is in own keeps
 // its meaning.
-func otherEtcdFlags(own []cli.Flag) []cli.Flag {
+func passthroughFlags(own []cli.Flag) []cli.Flag {
 	taken := make(map[string]bool, len(own))
 	for _, f := range own {
 		taken[f.Names()[0]] = true
@@ -66,8 +66,8 @@ func otherEtcdFlags(own []cli.Flag) []cli.Flag {
 	return flags
 }
 
-// asOtherFlag returns nil unless f comes from otherEtcdFlags.
-func asOtherFlag(f cli.Flag) *otherFlag {
+// asPassthroughFlag returns nil unless f comes from passthroughFlags.
+func asPassthroughFlag(f cli.Flag) *otherFlag {
 	generic, ok := f.(*cli.GenericFlag)
 	if !ok {
 		return nil
@@ -76,23 +76,23 @@ func asOtherFlag(f cli.Flag) *otherFlag {
 	return other
 }
 
-// withoutUnusedOtherFlags removes the flags from otherEtcdFlags that args do not name. After parsing,
+// withoutUnusedPassthroughFlags removes the flags from passthroughFlags that args do not name. After parsing,
 // urfave/cli searches all flags once for each flag, which would take a third of the run time.
-func withoutUnusedOtherFlags(flags []cli.Flag, args []string) []cli.Flag {
+func withoutUnusedPassthroughFlags(flags []cli.Flag, args []string) []cli.Flag {
 	named := make(map[string]bool, len(args))
 	for _, arg := range args {
 		named[flagname.In(arg)] = true
 	}
 	return slices.DeleteFunc(slices.Clone(flags), func(f cli.Flag) bool {
-		return asOtherFlag(f) != nil && !named[f.Names()[0]]
+		return asPassthroughFlag(f) != nil && !named[f.Names()[0]]
 	})
 }
 
-// givenOtherFlags returns each use of a flag from otherEtcdFlags, except those that etcd ignores.
-func givenOtherFlags(c *cli.Context) []etcdconf.Flag {
+// givenPassthroughFlags returns each use of a flag from passthroughFlags, except those that etcd ignores.
+func givenPassthroughFlags(c *cli.Context) []etcdconf.Flag {
 	var given []etcdconf.Flag
 	for _, f := range c.Command.Flags {
-		other := asOtherFlag(f)
+		other := asPassthroughFlag(f)
 		if other == nil || other.obsolete {
 			continue
 		}
@@ -106,7 +106,7 @@ func givenOtherFlags(c *cli.Context) []etcdconf.Flag {
 // acceptEtcdLogLevel keeps the level for etcd. For this program, it turns etcd's levels above error into
 // error, because errors are always logged.
 func (a *app) acceptEtcdLogLevel(c *cli.Context) error {
-	level, err := zapcore.ParseLevel(c.String("log-level")) // prepareOutput reports a level that does not exist.
+	level, err := zapcore.ParseLevel(c.String("log-level")) // setUpLogAndOutput reports a level that does not exist.
 	if err == nil && c.String("log-level") != "" {
 		a.etcdLogLevel = level.String() // etcd 3.4 accepts no other spelling.
 	}

@@ -34,7 +34,7 @@ func checkSwallowedFlag(cmd command, flags []cli.Flag, args []string) error {
 			continue
 		}
 		// Stock etcd starts with such a command line, so its copy must not stop the member.
-		if cmd.parsesLikeEtcd && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
+		if cmd.etcdFlagMayBeValue && isEtcdFlag(flags, name) && isEtcdFlag(flags, next) && next != "config-file" {
 			continue
 		}
 		return exit.UsageWithHints(fmt.Sprintf("--%s has no value, and would take --%s as its value", name, next),
@@ -55,5 +55,5 @@ func findFlag(flags []cli.Flag, name string) cli.Flag {
 
 // isEtcdFlag reports whether a flag of the command is a setting of etcd.
 func isEtcdFlag(flags []cli.Flag, name string) bool {
-	return asOtherFlag(findFlag(flags, name)) != nil || findFlag(etcdFlags(), name) != nil
+	return asPassthroughFlag(findFlag(flags, name)) != nil || findFlag(etcdFlags(), name) != nil
 }

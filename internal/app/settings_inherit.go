@@ -6,7 +6,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 )
 
-// The groups of settings that commands name in command.inherits. Each group lists its members, so that
+// The groups of settings that commands name in command.settingsFromHost. Each group lists its members, so that
 // a new flag is not inherited until it is added here.
 
 func discoverySettings() []string {
@@ -17,5 +17,5 @@ func tlsSettings() []string { return []string{"cacert", "cert", "key", skipVerif
 
 // clusterSettings are the settings with which a command finds a running cluster and logs in.
 func clusterSettings() []string {
-	return slices.Concat(discoverySettings(), tlsSettings(), settings.Login(), []string{"endpoints"})
+	return slices.Concat(discoverySettings(), tlsSettings(), settings.LoginFlagNames(), []string{"endpoints"})
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/etcdinit/etcdinit/internal/start/setup"
 )
 
-// openOutputs chooses the report and the metrics file before anything can fail, so that they record
+// openReportAndMetrics chooses the report and the metrics file before anything can fail, so that they record
 // a refusal, too. It leaves out one that would overwrite an input.
-func (a *app) openOutputs(c *cli.Context, o *startOptions, command []string) {
+func (a *app) openReportAndMetrics(c *cli.Context, o *startOptions, command []string) {
 	if path := o.report; !a.isInput(c, o, command, path) {
 		a.report = outputs.Report{Path: path, Secrets: a.secrets}
 	}

@@ -16,13 +16,13 @@ import (
 
 // volumeOptions are --owner and --require-mark.
 type volumeOptions struct {
-	owner  string
-	marker string
+	owner      string
+	markerName string
 }
 
 func (o *volumeOptions) ownerFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupOut, Destination: &o.owner,
+		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupHandoff, Destination: &o.owner,
 		Usage: "give the data and the file of --config-out to `USER[:GROUP]`, names or numbers (default for the data: the data " +
 			"directory's owner); create that file's folder first, so that this user can enter it",
 	}
@@ -41,11 +41,11 @@ func (o *volumeOptions) readOwner() (owner *seed.Owner, err error) {
 
 // readMarker returns the name of the volume marker, which is "" without --require-mark.
 func (o *volumeOptions) readMarker() (string, error) {
-	isPath := o.marker == "." || o.marker == ".." || filepath.Base(o.marker) != o.marker
-	if o.marker != "" && isPath {
-		return "", fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.marker)
+	isPath := o.markerName == "." || o.markerName == ".." || filepath.Base(o.markerName) != o.markerName
+	if o.markerName != "" && isPath {
+		return "", fmt.Errorf("--require-mark %q must be the name of a file, without a path", o.markerName)
 	}
-	return o.marker, nil
+	return o.markerName, nil
 }
 
 // checkAndReadOwner checks both flags, and returns the owner.

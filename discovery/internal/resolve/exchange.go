@@ -34,10 +34,10 @@ type nameserver struct {
 
 // failure says why a server gave no usable answer.
 type failure struct {
-	text     string
-	timedOut bool // no answer in time: worth asking once more
-	refused  bool // nothing listens there
-	rcode    int  // of an unusable answer, else -1
+	text              string
+	timedOut          bool // no answer in time: worth asking once more
+	connectionRefused bool // nothing listens there
+	rcode             int  // of an unusable answer, else -1
 
 	malformed bool // an answer came that cannot be read
 }
@@ -178,7 +178,7 @@ func networkFailure(ctx context.Context, server nameserver, err error, prefix st
 			cause = "no answer before the time was up"
 		}
 	case errors.Is(err, syscall.ECONNREFUSED):
-		f.refused = true
+		f.connectionRefused = true
 		cause = "connection refused"
 	case errors.As(err, &sys):
 		cause = sys.Err.Error()

@@ -29,10 +29,10 @@ type Input struct {
 	Environ   []string
 	// Dir and its parent have the host's files. With "", none are read.
 	Dir string
-	// Known names the variables of all commands, without their prefix.
-	Known []string
-	// StartVariables are the variables that decide what a start does with an empty disk.
-	StartVariables []string
+	// KnownVariables names the variables of all commands, without their prefix.
+	KnownVariables []string
+	// EmptyDiskVariables are the variables that decide what a start does with an empty disk.
+	EmptyDiskVariables []string
 	// Log gets only the warning that a file system does not respond. It may be nil.
 	Log *zap.Logger
 }
@@ -99,10 +99,10 @@ type Resolved struct {
 	// Location is the only argument of a snapshot command, or else the location of the host's service. It
 	// is "" if there is no location or more than one.
 	Location string
-	// MissedRestore is an error if etcdinit.env names a restore that this run has not got.
-	MissedRestore error
-	// Unknown are the variables of this program that no command reads.
-	Unknown []UnknownVariable
+	// MissedRestoreErr is an error if etcdinit.env names a restore that this run has not got.
+	MissedRestoreErr error
+	// UnknownVariables are the variables of this program that no command reads.
+	UnknownVariables []UnknownVariable
 
 	typed []string
 	flags []Flag
@@ -114,8 +114,8 @@ type resolver struct {
 	Resolved
 	in    Input
 	files *files
-	// knowsLocation means that the command may use the host's location for snapshots.
-	knowsLocation bool
+	// mayUseHostLocation means that the command may use the host's location for snapshots.
+	mayUseHostLocation bool
 }
 
 // Resolve returns the settings of a command. After an error, only Log may be called on the result.
@@ -145,9 +145,9 @@ func resolveWith(ctx context.Context, in Input, host *files) (Resolved, error) {
 		}
 	}
 	if in.Dir != "" && r.hasFlag(restoreFlag) {
-		r.MissedRestore = r.missedRestore(ctx)
+		r.MissedRestoreErr = r.missedRestore(ctx)
 	}
-	r.Unknown = r.unknownVariables()
+	r.UnknownVariables = r.unknownVariables()
 	return r.Resolved, nil
 }
 

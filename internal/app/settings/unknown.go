@@ -35,7 +35,7 @@ func (v UnknownVariable) Warning() exit.Message {
 
 // unknownVariables returns the variables of this program that no command reads.
 func (r *resolver) unknownVariables() (unknown []UnknownVariable) {
-	known := r.in.Known
+	known := r.in.KnownVariables
 	for _, kv := range r.Environ {
 		name, value, _ := strings.Cut(kv, "=")
 		given, ours := strings.CutPrefix(name, Prefix)

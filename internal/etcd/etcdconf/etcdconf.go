@@ -95,7 +95,7 @@ type Flag struct {
 }
 
 // Variable is the environment variable with the same meaning.
-func (f Flag) Variable() string { return variable(f.Name) }
+func (f Flag) Variable() string { return variableName(f.Name) }
 
 // invalid is the refusal of a configuration: what is wrong and where, and the cause or nil.
 func invalid(msg string, cause error) *exit.Error {

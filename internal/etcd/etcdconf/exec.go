@@ -231,12 +231,12 @@ func (c *Config) passFlags(h Handoff, argv, env []string) []string {
 	all, _ := arguments(argv)
 	for _, a := range all {
 		settled[a.Name] = a.Value
-		env = without(env, variable(a.Name))
+		env = without(env, variableName(a.Name))
 	}
 	for _, flag := range sortedKeys(c.settings) {
 		_, done := settled[flag]
 		if s := c.settings[flag]; !done && s.origin == originFlag && s.value != "" {
-			env = append(without(env, variable(flag)), variable(flag)+"="+s.value)
+			env = append(without(env, variableName(flag)), variableName(flag)+"="+s.value)
 		}
 	}
 	return env
@@ -301,7 +301,7 @@ func EnvFile(h Handoff) []byte {
 	}
 	for _, flag := range emptied() {
 		if h.settled()[flag] == "" {
-			b.WriteString(variable(flag) + "=\n")
+			b.WriteString(variableName(flag) + "=\n")
 		}
 	}
 	return b.Bytes()
@@ -332,7 +332,7 @@ func quoteEnv(value string) string {
 func ExecEnv(h Handoff, environ []string) []string {
 	env := environ
 	for flag := range h.settled() {
-		env = without(env, variable(flag))
+		env = without(env, variableName(flag))
 	}
 	for _, f := range h.flags() {
 		env = append(env, f.Variable()+"="+f.Value)

@@ -144,11 +144,11 @@ func refusedKeys() []key {
 	return []key{all["discovery"], all["discovery-config"], all["discovery-endpoints"], all["discovery-token"], all["force-new-cluster"]}
 }
 
-// readKeys are the settings that etcdinit reads.
-func readKeys() []key { return append(fieldKeys(), refusedKeys()...) }
+// inspectedKeys are the settings that etcdinit reads.
+func inspectedKeys() []key { return append(fieldKeys(), refusedKeys()...) }
 
-// variable is the environment variable of a flag.
-func variable(flag string) string {
+// variableName is the environment variable of a flag.
+func variableName(flag string) string {
 	return "ETCD_" + flagname.ToVariable(flag)
 }
 

@@ -93,8 +93,8 @@ func (c *Config) givenSettings(flags []Flag, env map[string]string) map[string][
 		given[f.Name] = []setting{s}
 	}
 	for name := range known {
-		if v := env[variable(name)]; v != "" {
-			given[name] = append(given[name], setting{v, originVariable, "variable " + variable(name)})
+		if v := env[variableName(name)]; v != "" {
+			given[name] = append(given[name], setting{v, originVariable, "variable " + variableName(name)})
 		}
 	}
 	return given
@@ -113,18 +113,18 @@ func (c *Config) checkVariableNames(env map[string]string) {
 		}
 		flag := flagname.FromVariable(given)
 		if flag == "ca-file" || flag == "peer-ca-file" { // their names in etcd 2
-			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variable(right)] == "" {
+			if right := strings.Replace(flag, "ca-file", "trusted-ca-file", 1); env[variableName(right)] == "" {
 				cause := invalidf("variable %s: etcd 3 does not know it and ignores it", name)
-				c.Objections.AddLostSetting(right, withHint(cause, "its name is "+variable(right)+" now"))
+				c.Objections.AddLostSetting(right, withHint(cause, "its name is "+variableName(right)+" now"))
 			}
 			continue
 		}
 		if _, ok := known[flag]; ok || flag == "config-file" {
 			continue
 		}
-		if right := suggest.Closest(flag, names); right != "" && env[variable(right)] == "" {
+		if right := suggest.Closest(flag, names); right != "" && env[variableName(right)] == "" {
 			cause := invalidf("variable %s: etcd does not know it and ignores it", name)
-			c.Objections.AddLostSetting(right, withHint(cause, "did you mean "+variable(right)+"?"))
+			c.Objections.AddLostSetting(right, withHint(cause, "did you mean "+variableName(right)+"?"))
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (c *Config) fromSettings(given map[string][]setting) {
 		case k.everyMinorHasKey(), s.origin == originFlag: // A release that lacks the flag exits, too.
 			c.Objections.Add(k.severityOf(s.value), invalid(s.place, err))
 		case k.fileSince > 0: // Only some minors have the setting. The others ignore its variable.
-			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusedBy())
+			c.Warnings = append(c.Warnings, s.place+": "+err.Error()+k.refusingMinorsNote())
 		}
 	}
 	for _, k := range fieldKeys() {
@@ -168,7 +168,7 @@ func (c *Config) fromFile() error {
 	c.doc = data
 	c.Warnings = d.warnings
 	c.Objections = append(c.Objections, d.objections...)
-	for _, k := range readKeys() {
+	for _, k := range inspectedKeys() {
 		value := d.value(k)
 		isZero := k.kind == integer && value == "0"
 		isOff := k.kind == boolean && value == "false"
@@ -198,7 +198,7 @@ func (c *Config) fromFile() error {
 
 // checkIgnored objects to each flag and variable that etcd ignores because of the file.
 func (c *Config) checkIgnored(given map[string][]setting) {
-	for _, k := range readKeys() {
+	for _, k := range inspectedKeys() {
 		for _, g := range given[k.flag] {
 			err := c.compare(k, g)
 			if err == nil {

@@ -32,7 +32,7 @@ func (d *document) checkValue(k key, path string) {
 		d.objections.Add(severity, invalidf("%s", msg))
 		return
 	}
-	d.warnings = append(d.warnings, msg+k.refusedBy())
+	d.warnings = append(d.warnings, msg+k.refusingMinorsNote())
 }
 
 // everyMinorHasKey reports whether each minor has the key.
@@ -40,8 +40,8 @@ func (k key) everyMinorHasKey() bool {
 	return k.fileSince == etcdversion.OldestMinor && k.fileUntil == etcdversion.NewestMinor
 }
 
-// refusedBy names the minors that have the key.
-func (k key) refusedBy() string {
+// refusingMinorsNote names the minors that have the key.
+func (k key) refusingMinorsNote() string {
 	minors := fmt.Sprintf("etcd 3.%d does", k.fileSince)
 	if k.fileSince != k.fileUntil {
 		minors = fmt.Sprintf("etcd 3.%d to 3.%d do", k.fileSince, k.fileUntil)

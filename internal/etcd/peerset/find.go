@@ -50,7 +50,7 @@ func (f *Finder) AwaitSelf(ctx context.Context, provider discovery.Provider) (Se
 			return Set{}, err
 		}
 		withoutSelf = Set{Peers: peers, Self: -1}
-		found, err := f.matchNew(peers, trace.Cache())
+		found, err := f.matchEmptyNode(peers, trace.Cache())
 		if err == nil {
 			return found, nil
 		}
@@ -101,7 +101,7 @@ func (f *Finder) watchOwnAddresses(
 			return Set{}, mismatch, err
 		}
 		var err error
-		if found, err = f.matchNew(peers, cache); err == nil {
+		if found, err = f.matchEmptyNode(peers, cache); err == nil {
 			return found, nil, nil
 		}
 		mismatch = err

@@ -27,7 +27,7 @@ func TestGolden(t *testing.T) {
 	r.Node.Discovery.List = stored[:1]
 	r.Node.Log = zap.New(core)
 
-	refusal := exit.Describe(r.checkInitialCluster(stored))
+	refusal := exit.Describe(r.refuseStaleInitialCluster(stored))
 	r.warnOfV2Keys(nil)
 
 	require.Equal(t, 1, logs.Len())

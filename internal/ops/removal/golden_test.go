@@ -12,6 +12,6 @@ import (
 func TestGolden(t *testing.T) {
 	alarm := etcdclient.Status{Leader: 0xa, Alarms: []etcdclient.Alarm{{Kind: etcdclient.Corrupt, Member: 0xb}}}
 	h := health{0xa: {Status: alarm}, 0xb: {Status: alarm}}
-	refusal := h.keepsCorrupt([]etcdclient.Member{{ID: 0xa}}, []etcdclient.Member{{ID: 0xb}}, false)
+	refusal := h.checkKeepsNoCorrupt([]etcdclient.Member{{ID: 0xa}}, []etcdclient.Member{{ID: 0xb}}, false)
 	golden.Compare(t, "testdata/hints.golden", exit.Describe(refusal).Text())
 }

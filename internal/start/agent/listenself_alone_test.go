@@ -42,13 +42,13 @@ func (l *lateAddress) use(t *testing.T, n *node) func(*Config) {
 			}
 			return []netip.Addr{netip.MustParseAddr(publicIP)}, nil
 		}
-		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.dialOverride = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr != n.addr(n.lab.ip(4)) {
 				return unreachable(ctx, network, addr)
 			}
 			return new(net.Dialer).DialContext(ctx, network, addr)
 		}
-		c.bind = func(ctx context.Context, network, addr string) (net.Listener, error) {
+		c.bindOverride = func(ctx context.Context, network, addr string) (net.Listener, error) {
 			assert.Equal(t, n.addr(privateIP), addr)
 			if !l.bindable.Load() {
 				return nil, syscall.EADDRNOTAVAIL

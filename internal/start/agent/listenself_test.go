@@ -45,7 +45,7 @@ func behindTunnel(t *testing.T, n *node) (up *atomic.Bool, change func(*Config))
 			}
 			return addrs, nil
 		}
-		c.dial = unreachable
+		c.dialOverride = unreachable
 	}
 }
 

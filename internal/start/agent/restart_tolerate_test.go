@@ -44,7 +44,7 @@ func TestFailuresDoNotStopARestart(t *testing.T) {
 			c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) { return nil, errors.New("no netlink") }
 		}},
 		{"the goroutine of a probe panics", "cannot ask m2", func(c *Config) {
-			c.dial = func(context.Context, string, string) (net.Conn, error) { panic("broken") }
+			c.dialOverride = func(context.Context, string, string) (net.Conn, error) { panic("broken") }
 		}},
 		{"another step panics", "the restart check has failed", func(c *Config) {
 			c.CheckSeeding = func(context.Context) error { panic("broken") }

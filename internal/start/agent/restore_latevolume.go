@@ -50,7 +50,7 @@ func awaitsVolume(out decision.Outcome) bool {
 func (a *agent) awaitVolume(out decision.Outcome) error {
 	ctx := a.timeLimit.noTimeoutCtx
 	a.reportWait(ctx, bootPause, a.facts().Wait(out))
-	a.join.restartGracePeriod(out)
+	a.join.restartGraceAfterOtherWait(out)
 	next := time.Now().Add(bootPause)
 	if out.Rule == decision.RuleJustBootedAlone { // a single member has no barrier that listens
 		// The error is a missing address for --listen-self. perform waits for that before a seed is written.

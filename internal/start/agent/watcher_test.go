@@ -31,7 +31,7 @@ func TestWatcherBesideAGrowingList(t *testing.T) {
 			c.Log = zap.NewNop() // the lock of a log would hide a race
 			c.Discovery.List = peerset.List(members)
 			c.IfRunning = decision.Join
-			c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c.dialOverride = func(ctx context.Context, network, addr string) (net.Conn, error) {
 				if addr == l.addr(n.ip) {
 					return nil, syscall.ECONNREFUSED
 				}

@@ -54,7 +54,7 @@ func (e *ListenError) Error() string {
 	case Agent:
 		return fmt.Sprintf("another etcdinit already runs here: the listen address %s belongs to the agent of member %s (%s)",
 			e.Addr, e.UsedBy.Answer.MemberID, e.UsedBy.Answer.State)
-	case NoAnswer, Garbage:
+	case NoAnswer, InvalidAnswer:
 	}
 	if e.AddressAbsent() {
 		return "the listen address " + e.Addr + " is on no interface of this host yet (ip address lists them)"

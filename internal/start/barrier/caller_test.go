@@ -94,7 +94,7 @@ func TestRefusals(t *testing.T) {
 			mine := judge.Round(t.Context()).Peers[0]
 			theirs := judged.Round(t.Context()).Peers[0]
 			again := judge.View().Peers[0]
-			if tt.seen == "" && (mine.Status != IsWaiting || mine.LastProbe.Trust != Trusted) ||
+			if tt.seen == "" && (mine.Status != IsWaiting || mine.LastProbe.Trust != NoTLSFailure) ||
 				tt.seen != "" && (mine.Status != Unreachable || mine.LastProbe.Trust != BadCert || mine.Summary() != "bad certificate" ||
 					!strings.Contains(mine.LastProbe.Detail, tt.seen)) {
 				t.Errorf("dialled, it is %s: %s", mine.Summary(), mine.LastProbe.Detail)
@@ -128,13 +128,13 @@ func TestCommonTLS(t *testing.T) {
 			"up to 1.2 and 1.3", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.3" },
 			NoCommonTLS,
 		},
-		{"1.2 both", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.2" }, Trusted},
+		{"1.2 both", func(c *peertls.Config) { c.MaxVersion = "TLS1.2" }, func(c *peertls.Config) { c.MinVersion = "TLS1.2" }, NoTLSFailure},
 		{"no suite for the key", func(c *peertls.Config) {
 			c.MaxVersion, c.CipherSuites = "TLS1.2", suite(tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256)
 		}, func(*peertls.Config) {}, NoCommonTLS},
 		{"a suite for the key", func(c *peertls.Config) {
 			c.MaxVersion, c.CipherSuites = "TLS1.2", suite(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
-		}, func(*peertls.Config) {}, Trusted},
+		}, func(*peertls.Config) {}, NoTLSFailure},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			urls := freeURLs(t, "https", 2)
@@ -144,7 +144,7 @@ func TestCommonTLS(t *testing.T) {
 			me := startAt(t, urls, 0, here)
 			startAt(t, urls, 1, there)
 			p := me.Round(t.Context()).Peers[0]
-			if p.LastProbe.Trust != tt.want || (p.Status == Unreachable) != (tt.want != Trusted) ||
+			if p.LastProbe.Trust != tt.want || (p.Status == Unreachable) != (tt.want != NoTLSFailure) ||
 				(p.Summary() == "no TLS in common") != (tt.want == NoCommonTLS) {
 				t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.LastProbe.Detail, tt.want)
 			}
@@ -191,13 +191,13 @@ func TestCheckedOnce(t *testing.T) {
 	peer := startAt(t, urls, 1, ca.Issue("peer", certtest.Loopback()))
 	want := func(trust Trust) {
 		t.Helper()
-		if p := peer.Round(t.Context()).Peers[0]; p.LastProbe.Trust != trust || p.Status.SamePlan() != (trust == Trusted) {
+		if p := peer.Round(t.Context()).Peers[0]; p.LastProbe.Trust != trust || p.Status.SamePlan() != (trust == NoTLSFailure) {
 			t.Errorf("got %s: %s; want the trust %v", p.Summary(), p.LastProbe.Detail, trust)
 		}
 	}
-	want(Trusted)
+	want(NoTLSFailure)
 	require.NoError(t, os.Remove(here.CRLFile)) // without its list, etcd refuses every certificate
-	want(Trusted)
+	want(NoTLSFailure)
 	peer.Redial()
 	want(RefusesOwnCert)
 	want(RefusesOwnCert)

@@ -197,7 +197,7 @@ func (m Machine) status(s *ProbeResult) PeerStatus {
 		return m.agentStatus(s.PeerID, &s.Answer)
 	case Etcd:
 		return m.etcdStatus(s)
-	case Garbage:
+	case InvalidAnswer:
 		return UnknownProcess
 	case NoAnswer:
 	}

@@ -104,7 +104,7 @@ func TestStatus(t *testing.T) {
 		want PeerStatus
 	}{
 		{"no answer", unreachable("b1"), Unreachable},
-		{"garbage", ProbeResult{PeerID: "b1", Kind: Garbage}, UnknownProcess},
+		{"garbage", ProbeResult{PeerID: "b1", Kind: InvalidAnswer}, UnknownProcess},
 		{"waiting", agentAt("b1", "n", Waiting), IsWaiting},
 		{"prepared", agentAt("b1", "n", Prepared), IsPrepared},
 		{"committed", agentAt("b1", "n", Committed), IsCommitted},
@@ -179,7 +179,7 @@ func TestSelf(t *testing.T) {
 		{"another run", agentAt("a1", "other", Committed), Duplicate},
 		{"another member", agentAt("b1", "n", Waiting), WrongMember},
 		{"nothing", unreachable("a1"), Unreachable},
-		{"garbage", ProbeResult{PeerID: "a1", Kind: Garbage}, UnknownProcess},
+		{"garbage", ProbeResult{PeerID: "a1", Kind: InvalidAnswer}, UnknownProcess},
 		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), ListsMeAsUnstarted},
 		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), ListsMeAsStarted},
 		{"etcd of others", etcdAt("a1", "c9"), OtherCluster},
@@ -514,7 +514,7 @@ func TestMachineString(t *testing.T) {
 	elsewhere.Answer.Disk = diskX
 	results := []ProbeResult{
 		unreachable("b1"),
-		{PeerID: "b1", Kind: Garbage},
+		{PeerID: "b1", Kind: InvalidAnswer},
 		agentAt("b1", "nb", Waiting), agentAt("b1", "n2", Waiting),
 		b, elsewhere, agentAt("b1", "n2", Prepared), proposing(b, all), proposing(b, proposed("other", "nb", "nc")), proposing(b, all[:2]),
 		withDigest(b, "x"), withMember(b, "c2"),

@@ -141,7 +141,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, known := parseAnnouncement(r.Header.Get(announcementHeader))
-	reason, expired := s.checkClient(r, sourceCheckTime) // expired is a DNS lookup's timeout.
+	reason, expired := s.checkClient(r, certLookupTime) // expired is a DNS lookup's timeout.
 	if expired != nil {
 		text := sanitize(expired.Error())
 		s.onRefusal(c, known, refusal{reason: text, cause: CauseLookupExpired})
@@ -228,7 +228,7 @@ func (s *server) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 type deadlineWriter struct{ http.ResponseWriter }
 
 func (p deadlineWriter) Write(b []byte) (int, error) {
-	deadline := time.Now().Add(contentTimeout)
+	deadline := time.Now().Add(snapshotPartTimeout)
 	if err := http.NewResponseController(p.ResponseWriter).SetWriteDeadline(deadline); err != nil {
 		return 0, err
 	}

@@ -58,8 +58,8 @@ const (
 // Time limits for answers.
 const (
 	ioTimeout = 2 * time.Second
-	// sourceCheckTime limits the lookups for an agent's certificate, so that it gets an answer in its round.
-	sourceCheckTime = 1500 * time.Millisecond
+	// certLookupTime limits the lookups for an agent's certificate, so that it gets an answer in its round.
+	certLookupTime = 1500 * time.Millisecond
 	// quickCheckTime is how long those lookups may keep an etcd's request from being recorded.
 	quickCheckTime = 100 * time.Millisecond
 	// raftHoldTime delays the answer to an etcd that uses TLS. etcd dials again as soon as it has its
@@ -67,8 +67,8 @@ const (
 	raftHoldTime = 3 * time.Second
 	// MaxRequestGap is the longest time between two requests of a running etcd whose lookups succeed.
 	MaxRequestGap = raftHoldTime + dial.LookupTime
-	// contentTimeout is how long a peer may take for each part of a snapshot.
-	contentTimeout = 30 * time.Second
+	// snapshotPartTimeout is how long a peer may take for each part of a snapshot.
+	snapshotPartTimeout = 30 * time.Second
 )
 
 // How long answers and calls stay valid, and how often calls start a round.

@@ -79,7 +79,7 @@ func TestAddedByHand(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := Input{
-				Disk: DiskEmpty, Members: 3, PeersAsked: true, Policy: Policy{FromInitialCluster: true},
+				Disk: DiskEmpty, MemberCount: 3, PeersAsked: true, Policy: Policy{FromInitialCluster: true},
 				View: barrier.View{Plan: abc(), Peers: tt.peers},
 			}
 			assert.Equal(t, tt.atOnce, Decide(in).Rule)

@@ -43,7 +43,7 @@ func tlsFinding(r *barrier.ProbeResult) Finding {
 			rank: rankMistake, headlineFormat: "the TLS handshake with %s fails", problem: "no TLS in common: " + r.Detail,
 			hint: "compare cipher-suites, tls-min-version and tls-max-version on the nodes",
 		}
-	case barrier.BadCert, barrier.Trusted:
+	case barrier.BadCert, barrier.NoTLSFailure:
 	}
 	return badCertificate(r.Cause, r.Detail)
 }

@@ -56,7 +56,7 @@ func riskySituations(t *testing.T) []situation {
 		alone("a removed member with a list of one", decision.RuleRemovedDisk, exit.Foreign),
 		besideLocalhost("a single member at localhost", "http://a.example.org:2380"),
 		besideLocalhost("a single member at localhost, on this host", "http://localhost:22380"),
-		{"a list of one with the size three", func(*Facts) error { return listOfOne.CheckInitialClusterAlone(3) }},
+		{"a list of one with the size three", func(*Facts) error { return listOfOne.CheckInitialClusterConsistency(3) }},
 		{"a size below the snapshot's", func(f *Facts) error { return RestoreSizeDiffers(2, f.Plan.Members, f.Plan.Members) }},
 		{"verify on a removed member", func(*Facts) error {
 			return CheckStartable(&seed.State{Kind: seed.Valid, DataDir: "/data", MemberID: 0xa, ClusterID: 0xc9, Removed: []types.ID{0xa}})

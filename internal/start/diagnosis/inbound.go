@@ -14,9 +14,9 @@ import (
 // one at least once in a few seconds.
 const inboundTime = 5 * time.Second
 
-// inboundBlocked reports that other nodes answer, but none connects to this one. It returns the zero
+// inboundBlockedFinding reports that other nodes answer, but none connects to this one. It returns the zero
 // Finding if that is not so.
-func (f *Facts) inboundBlocked() Finding {
+func (f *Facts) inboundBlockedFinding() Finding {
 	limit := inboundTime
 	if f.FromInitialCluster && !hosturl.IsIP(hosturl.FirstHost(f.Plan.Self.PeerURLs)) { // the peers look this node up first
 		limit += dial.LookupTime

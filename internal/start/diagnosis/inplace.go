@@ -24,9 +24,9 @@ func (f *Facts) ReadyInPlace() string {
 	return line + ": restart the other members"
 }
 
-// awaitsRestarts reports whether a restore in place has read its snapshot, and other members have not
+// inPlaceAwaitsRestarts reports whether a restore in place has read its snapshot, and other members have not
 // restarted yet.
-func (f *Facts) awaitsRestarts(out decision.Outcome) bool {
+func (f *Facts) inPlaceAwaitsRestarts(out decision.Outcome) bool {
 	if !f.restoresInPlace() || out.Rule != decision.RuleWaitForPeers {
 		return false
 	}

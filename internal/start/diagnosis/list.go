@@ -82,15 +82,15 @@ func (f *Facts) compareList(running []barrier.Member) (entries, members, both in
 	return len(others), members, both
 }
 
-// listDiffers reports whether initial-cluster has other members than a cluster.
-func (f *Facts) listDiffers(running []barrier.Member) bool {
+// initialClusterDiffers reports whether initial-cluster has other members than a cluster.
+func (f *Facts) initialClusterDiffers(running []barrier.Member) bool {
 	entries, members, both := f.compareList(running)
 	return both < max(entries, members)
 }
 
-// listIsStale reports whether initial-cluster may not lead to a cluster once that no longer
+// initialClusterIsStale reports whether initial-cluster may not lead to a cluster once that no longer
 // lists this node.
-func (f *Facts) listIsStale(running []barrier.Member) bool {
+func (f *Facts) initialClusterIsStale(running []barrier.Member) bool {
 	entries, _, both := f.compareList(running)
-	return f.listDiffers(running) && 2*both <= entries && f.Ownership.Basis != decision.ByMajority
+	return f.initialClusterDiffers(running) && 2*both <= entries && f.Ownership.Basis != decision.ByMajority
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 )
 
-// checkRevision reports whether the cluster has reached Node.MinRevision, the revision of this node's backup.
+// reachedMinRevision reports whether the cluster has reached Node.MinRevision, the revision of this node's backup.
 // A cluster below it has probably started empty after the loss of all disks, and must not be joined.
 // One member that has reached it is enough, because others may lag behind. Without any answer, the node waits.
-func (t *Tracker) checkRevision(ctx context.Context) bool {
+func (t *Tracker) reachedMinRevision(ctx context.Context) bool {
 	if t.node.MinRevision == 0 {
 		return true
 	}

@@ -20,5 +20,5 @@ func (s *State) MayStartEmpty() bool {
 // AnnounceVolumeWait announces whether this node waits for its data volume. b may be nil.
 func (s *State) AnnounceVolumeWait(waits bool, b *barrier.Barrier) {
 	s.awaitsVolume = waits
-	s.announce(b)
+	s.announceChoice(b)
 }

@@ -67,7 +67,7 @@ func CheckSize(node agent.Node) error {
 		return exit.UsageWithHints(fmt.Sprintf("initial-cluster has etcd's default value, but the size is %d", o.Size),
 			"list all members in it, or set a discovery source")
 	case node.Etcd.HasList():
-		return node.Etcd.CheckInitialClusterAlone(o.Size)
+		return node.Etcd.CheckInitialClusterConsistency(o.Size)
 	default:
 		return NoSource(node.Etcd)
 	}
