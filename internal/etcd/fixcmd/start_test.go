@@ -18,7 +18,8 @@ func TestWithList(t *testing.T) {
 		want string
 	}{
 		{
-			"etcdinit exec -- etcd --initial-cluster=" + old, Invocation{EtcdStart: exec},
+			"etcdinit exec -- etcd --initial-cluster=" + old,
+			Invocation{EtcdStart: exec},
 			"etcdinit exec -- etcd '--initial-cluster=" + list + "' &",
 		},
 		{"etcdinit exec -- etcd -initial-cluster " + old, Invocation{EtcdStart: exec}, "etcdinit exec -- etcd -initial-cluster '" + list + "' &"},
