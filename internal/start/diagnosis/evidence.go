@@ -15,7 +15,8 @@ import (
 	"github.com/etcdinit/etcdinit/seed"
 )
 
-// evidence is what the conditions of the hint table read. A topic sets only the fields that it needs.
+// evidence is what the conditions of the hint table read. The caller of hints sets only the fields
+// that its topic needs. hintTable shows which conditions belong to which topic.
 type evidence struct {
 	*Facts
 	peers  []barrier.PeerView // the awaited peers or, for a directory with data, the running ones
