@@ -14,6 +14,7 @@ new_lab() {
 }
 new_lab
 base_root=$dir/base # the common root of new machines
+debian=12 # the release that the machines run
 declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
 nameserver=
@@ -22,13 +23,33 @@ servers=() # other processes beside the machines
 fail() { echo "$suite: $*" >&2; exit 1; }
 step() { echo "$suite: $(printf '%4d s' $SECONDS)  $*"; }
 
-# lab_root FILE [PACKAGE,...]: a Debian root with systemd, as a tar archive; kept, for it takes a minute.
+# lab_root FILE [PACKAGE,...]: a root of Debian $debian with systemd, as a tar archive. An existing archive is reused.
 lab_root() {
-	[ ! -s "$1" ] || return 0
+	local codename
+	case $debian in
+	12) codename=bookworm ;;
+	13) codename=trixie ;;
+	*) fail "the Debian release must be 12 or 13, not $debian" ;;
+	esac
+	if [ -s "$1" ]; then
+		[[ $(tar -xOf "$1" ./etc/debian_version) == "$debian".* ]] || fail "$1 is not a root of Debian $debian"
+		return 0
+	fi
 	mkdir -p "$(dirname "$1")"
-	mmdebstrap --quiet --variant=minbase --include="systemd,systemd-sysv,dbus,iproute2,adduser${2:+,$2}" bookworm "$dir/root.tar" >"$dir/mmdebstrap.log" 2>&1 ||
+	mmdebstrap --quiet --variant=minbase --include="systemd,systemd-sysv,dbus,iproute2,adduser${2:+,$2}" "$codename" "$dir/root.tar" >"$dir/mmdebstrap.log" 2>&1 ||
 		{ tail -n 5 "$dir/mmdebstrap.log" >&2; fail "no Debian root could be made"; }
 	mv "$dir/root.tar" "$1"
+}
+
+# lab_download PACKAGE...: download packages of the machines' release, which may differ from this host's, to $dir.
+lab_download() {
+	local apt=(apt-get -qq -o "Dir::Etc::SourceList=$base_root/etc/apt/sources.list" -o Dir::Etc::SourceParts=/dev/null
+		-o "Dir::Etc::TrustedParts=$base_root/etc/apt/trusted.gpg.d" -o "Dir::State=$dir/apt" -o Dir::State::status=/dev/null
+		-o "Dir::Cache=$dir/apt" -o Acquire::Languages=none)
+	mkdir -p "$dir/apt/lists/partial"
+	(cd "$dir" && "${apt[@]}" update && "${apt[@]}" download "$@") >"$dir/apt.log" 2>&1 ||
+		{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
+	rm -r "$dir/apt"
 }
 
 # lab_net N...: a switch and the namespaces of the machines 192.0.2.N and of the DNS

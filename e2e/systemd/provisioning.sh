@@ -15,7 +15,7 @@ provisioned_domain=example.test
 # provisioning_root: unpack a root with the provisioning tools into $base_root.
 provisioning_root() {
 	local archive
-	archive=$(dirname "$root_archive")/provisioning-root.tar
+	archive=$(dirname "$root_archive")/provisioning-root-$debian.tar
 	lab_root "$archive" ansible-core,python3-apt,openssh-client,openssh-server,curl,cloud-init
 	mkdir "$base_root"
 	tar -C "$base_root" -xpf "$archive"

@@ -7,8 +7,9 @@
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted provisioning forms production drill addresses retries packages
-#   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root.tar), and that of provisioning.sh beside it
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted promotion provisioning forms production drill addresses retries packages
+#   ETCDINIT_E2E_DEBIAN          the Debian release of the machines: 12 or 13 (the default)
+#   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root-RELEASE.tar), and that of provisioning.sh beside it
 #
 # Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, make, openssl, rpm, jq, curl, prometheus, promtool, tmux, and
 # apt-get for Debian's etcd and node_exporter.
@@ -41,7 +42,8 @@ recovery=docs/recovery.md
 # The release to which the machines upgrade from a test build.
 release=$(tools/version | tr -d v)
 settings=/etc/etcd/etcdinit.env
-root_archive=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
+debian=${ETCDINIT_E2E_DEBIAN:-13}
+root_archive=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root-$debian.tar}
 ran=$dir/ran
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
@@ -51,6 +53,8 @@ ran=$dir/ran
 . e2e/systemd/own-unit.sh
 # shellcheck source=e2e/systemd/restricted-units.sh
 . e2e/systemd/restricted-units.sh
+# shellcheck source=e2e/systemd/promotion.sh
+. e2e/systemd/promotion.sh
 # shellcheck source=e2e/systemd/removal.sh
 . e2e/systemd/removal.sh
 # shellcheck source=e2e/systemd/provisioning.sh
@@ -384,7 +388,7 @@ with_debian() {
 	heal_alone debian
 	step "a lost member is back, by itself"
 	one_snapshot
-	step "the packaged service has saved a snapshot of etcd 3.4"
+	step "the packaged service has saved a snapshot of Debian's etcd"
 	lose_disk etcd
 	step "a lost disk is refused with 42"
 	every systemctl poweroff 2>/dev/null || true
@@ -587,14 +591,14 @@ wanted() {
 }
 build $packages older
 ! wanted forms packages || build $manual release
-(cd "$dir" && apt-get -qq download etcd-server etcd-client prometheus-node-exporter less >apt.log 2>&1) ||
-	{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 {61..75} {80..86}
+lab_download etcd-server etcd-client prometheus-node-exporter less
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 47 {61..75} {80..86}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
 if wanted own-debian; then own_debian; fi
 if wanted restricted; then restricted_units; fi
+if wanted promotion; then promotion; fi
 if wanted provisioning; then provisioning; fi
 current_machines
 if wanted forms; then
@@ -620,4 +624,4 @@ fi
 complete $manual
 complete $readme
 complete $packages
-echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian's etcd 3.4 from its package's own cluster, etcd 3.7 as exec, config-file and oneshot, and the production example"
+echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian $debian's etcd from its package's own cluster, etcd 3.7 as exec, config-file and oneshot, and the production example"
