@@ -33,6 +33,16 @@ func TestStuckVoter(t *testing.T) {
 		m.list.Members = append(m.list.Members, member(5))
 		m.down = []types.ID{5}
 	}
+	// The same, but the lists are equally long, because that voter was a learner or has replaced another member.
+	missedPromotion := func(m *model) {
+		outdated(m)
+		m.oldList = slices.Clone(m.list.Members)
+		m.oldList[4].IsLearner = true
+	}
+	missedReplacement := func(m *model) {
+		outdated(m)
+		m.oldList = append(m.oldList, member(6))
+	}
 	for _, tt := range []struct {
 		name            string
 		setup           func(*model)
@@ -48,6 +58,8 @@ func TestStuckVoter(t *testing.T) {
 		{name: "on its own host", setup: ownHost, leaves: "etcd-1", changes: "remove 1", entries: 1},
 		{name: "a dry run on its own host", setup: ownHost, leaves: "etcd-1", dryRun: true},
 		{name: "its list is outdated", setup: outdated, leaves: "etcd-4", reason: risk, entries: 1},
+		{name: "its list lacks a promotion", setup: missedPromotion, leaves: "etcd-4", reason: risk, entries: 1},
+		{name: "its list lacks a replacement", setup: missedReplacement, leaves: "etcd-4", reason: risk, entries: 1},
 		{name: "a hung disk in an idle cluster", setup: idle, leaves: "etcd-3", reason: risk, entries: 1},
 		{name: "nothing to remove", setup: idle, leaves: "etcd-7"},
 		{
