@@ -70,20 +70,32 @@ func TestUnreadableFileStopsOnlyAMemberThatNeedsIt(t *testing.T) {
 	}
 }
 
-func TestRaftSnapshotIsReadAgainAfterAnIOError(t *testing.T) {
+func TestOptionalFileIsReadAgainAfterADiskFault(t *testing.T) {
 	short(t)
-	root := scratch(t)
-	spec := trio(filepath.Join(root, "data"), "m2")
-	memberOf35(t, spec)
-	h := helper{Spec: spec, Umask: -1, Do: readInspect, Reads: true}
-	truth := trace(t, h, root, action{})
-	first := slices.IndexFunc(truth.calls, func(c *call) bool {
-		return c.nr == syscall.SYS_PREAD64 && filepath.Ext(c.path) == ".snap"
-	})
-	require.NotEqual(t, -1, first)
+	for _, tt := range []struct {
+		name    string
+		arrange func(*testing.T, seed.Spec)
+		nr      uint64
+		path    string // a part of the file's path
+		fault   syscall.Errno
+	}{
+		{name: "a raft snapshot", arrange: memberOf35, nr: syscall.SYS_PREAD64, path: ".snap", fault: syscall.EIO},
+		{name: "the inode of a raft snapshot", arrange: memberOf35, nr: syscall.SYS_OPENAT, path: ".snap", fault: syscall.EUCLEAN},
+		{name: "a withdrawn seed", arrange: withdrawnSeed, nr: syscall.SYS_NEWFSTATAT, path: "/etcdinit-withdrawn-", fault: syscall.EBADMSG},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			root := scratch(t)
+			spec := trio(filepath.Join(root, "data"), "m2")
+			tt.arrange(t, spec)
+			h := helper{Spec: spec, Umask: -1, Do: readInspect, Reads: true}
+			truth := trace(t, h, root, action{})
+			first := slices.IndexFunc(truth.calls, func(c *call) bool { return c.nr == tt.nr && strings.Contains(c.path, tt.path) })
+			require.NotEqual(t, -1, first)
 
-	got := trace(t, h, root, action{key: truth.calls[first].key, fail: syscall.EIO})
+			got := trace(t, h, root, action{key: truth.calls[first].key, fail: tt.fault})
 
-	require.True(t, got.hit, "the call was never made")
-	assert.Equal(t, truth.stderr, got.stderr)
+			require.True(t, got.hit, "the call was never made")
+			assert.Equal(t, truth.stderr, got.stderr)
+		})
+	}
 }
