@@ -28,7 +28,7 @@ func (f awsFiles) keySections() []keySection {
 	}
 	for _, s := range valid {
 		p := s.file.settings(s.section, "", "")
-		if p["sso_role_name"].isSet() || p["credential_process"].isSet() {
+		if p["sso_role_name"].isSet() || p[credentialProcess].isSet() {
 			return valid
 		}
 	}

@@ -108,6 +108,31 @@ func TestValuesOfOtherSettings(t *testing.T) {
 	}
 }
 
+func TestWrappedValue(t *testing.T) {
+	const command = credentialProcess
+	for name, tt := range map[string]struct{ text, name, want string }{
+		"a backslash":            {command + " = get \\\n    --account a", command, "get --account a"},
+		"several lines":          {command + " = get \\\n  --a=1 \\\n  b=2 \\\n  [ c ]", command, "get --a=1 b=2 [ c ]"},
+		"inside quotes":          {command + " = sh -c \"get \\\n  --a\"", command, `sh -c "get --a"`},
+		"no indentation":         {command + " = get \\\n--a=1 \\\nhttps://b", command, "get --a=1 https://b"},
+		"only indentation":       {command + " = get\n  --a 1\n  --b=2", command, "get --a 1 --b=2"},
+		"CRLF and blanks":        {command + " = get \\ \r\n  --a\r", command, "get --a"},
+		"comments":               {command + " = get \\\n  # --a \\\n  --b # note", command, "get --b"},
+		"another setting":        {"scopes = a,\\\n  b", "scopes", "a,b"},
+		"a directory":            {command + ` = get C:\keys\`, command, `get C:\keys\`},
+		"a blank line":           {command + " = get \\\n\n  other = x", "other", "x"},
+		"an indented setting":    {command + " = get\n  other = x", "other", "x"},
+		"a setting after a path": {"ca_bundle = C:\\certs\\\n  other = x", "other", "x"},
+		"a secret":               {secretKey + " = a\\\n  --b=2", secretKey, `a\`},
+	} {
+		sections, err := parseSections([]byte("[default]\n" + tt.text + "\nregion = r\n[next]\n  last = z"))
+		require.NoError(t, err, name)
+		assert.Equal(t, tt.want, sections["default"][tt.name], name)
+		assert.Equal(t, "r", sections["default"]["region"], name)
+		assert.Equal(t, section{"last": "z"}, sections["next"], name)
+	}
+}
+
 func TestSyntaxErrorNamesOnlyTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"[default]\r\nSECRET\r\n": "line 2 is neither [section] nor name = value",
