@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -46,4 +47,28 @@ func TestTroubleshootingPage(t *testing.T) {
 		line = strings.TrimSuffix(line, "…")
 		assert.Contains(t, varies.ReplaceAllString(refusal, ""), varies.ReplaceAllString(line, ""))
 	}
+}
+
+// The repair under "Status 31" must keep every key of a single member whose database is unreadable.
+func TestManualRebuildsUnreadableDatabase(t *testing.T) {
+	t.Parallel()
+	steps := pagetest.ReadSection(t, "../docs/troubleshooting.md#status-31")
+	c := newCluster(t, shape{size: 1, family: "4"})
+	c.CoreDNS(c.dns, c.zone)
+	h := c.hosts[0]
+	h.MustRun(etcdinit, c.initArgs()...)
+	etcd := c.start(lab.Newest)[0]
+	h.Put("key", "value")
+	etcd.Kill()
+	db := c.Home + "/data/" + steps.Inline("member/snap/db")
+	fault := diskFault{calls: "openat", file: db}
+	verify := strings.Replace(steps.Inline("etcdinit verify"), "etcdinit", etcdinit, 1) + " --data-dir " + c.Home + "/data"
+	h.WantStatus(31, "sh", "-c", fault.around(verify))
+
+	h.MustRun("mv", db, filepath.Join(filepath.Dir(db), steps.Inline("db.damaged")))
+	h.MustRun("sh", "-c", verify)
+	h.MustRun(etcdinit, c.initArgs()...)
+	c.start(lab.Newest)
+
+	assert.Equal(t, "value", h.Get("key"))
 }
