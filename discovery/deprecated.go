@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// String returns a short name of the kind.
+// String returns a short name for the kind.
 //
 // Deprecated: Compare the kind with the constants, and print the Error itself.
 func (k Kind) String() string {

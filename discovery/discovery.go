@@ -19,45 +19,45 @@ import (
 
 // Peer is one member of the cluster as a source describes it.
 type Peer struct {
-	// Name is the member name. If the source gives none, it is the first label of
-	// Host or, if several peers have that label, the whole Host.
+	// Name is the member name. If the source does not provide one, it defaults to the first label of
+	// Host, or to the entire Host if several peers share that label.
 	Name string `json:"name"`
 	// Host is the peer's host name, lower-case and without a trailing dot, or
 	// an IP address without brackets.
 	Host string `json:"host"`
 	// Port is the peer port.
 	Port uint16 `json:"port"`
-	// Addrs are all addresses of Host, sorted; IPv4 addresses have 4 bytes.
+	// Addrs lists all addresses of Host, sorted. IPv4 addresses are in 4-byte form.
 	Addrs []netip.Addr `json:"addrs"`
-	// PeerURLs and ClientURLs are scheme://host:port, sorted. If a source knows no client
-	// URLs, Await derives them from the client listeners (Env.ClientListeners).
+	// PeerURLs and ClientURLs are sorted lists of URLs in the form scheme://host:port. If a source does
+	// not provide client URLs, Await derives them from Env.ClientListeners.
 	PeerURLs   []string `json:"peerURLs"`
 	ClientURLs []string `json:"clientURLs,omitempty"`
-	// Alias is the canonical name behind Host if DNS answered with a CNAME.
+	// Alias is the canonical name of Host if DNS returned a CNAME record.
 	Alias string `json:"alias,omitempty"`
-	// TTL is how long caches may still give an older answer; 0 if the source has
-	// no caches. A mismatch is final only after that time.
+	// TTL is how long caches may keep returning an outdated result, or 0 if the source is not cached. A
+	// mismatch is considered final only after this time has passed.
 	TTL time.Duration `json:"-"`
-	// AsIs allows a name that CheckStable would refuse, because the operator wrote it or
-	// allowed it.
+	// AsIs permits a name that [CheckStable] would otherwise reject. It is set if the operator
+	// specified the name or explicitly allowed it.
 	AsIs bool `json:"-"`
-	// SearchDomain is the domain of the search list below which the peer was found. It is "" if
-	// the source's name was used as written.
+	// SearchDomain is the domain from the DNS search list under which the peer was found. It is empty
+	// if the name in the source was used as written.
 	SearchDomain string `json:"-"`
 }
 
 // Provider finds the peers of one cluster.
 type Provider interface {
-	// Discover returns the complete peer set or an error, never a part of it. It asks once;
-	// Await repeats it after any error, except an *Error of another kind than Retry.
+	// Discover returns either the complete peer set or an error, never a partial set. It makes a single
+	// attempt. Await calls it again after any error, except an *Error whose kind is not Retry.
 	Discover(ctx context.Context) ([]Peer, error)
 }
 
-// Sized is a Provider that knows the number of peers, because its source is a
-// complete list. Await needs no size for it.
+// Sized is a Provider that knows the number of peers, because its source is a complete list. Await does
+// not require a size for such a provider.
 type Sized interface {
 	Provider
-	// Sized reports whether the answer is always complete.
+	// Sized reports whether Discover always returns a complete list.
 	Sized() bool
 }
 
@@ -67,32 +67,32 @@ type Listener struct {
 	Port   uint16
 }
 
-// Env is what a source may know about the node and etcd's configuration. A zero value means
-// "not set".
+// Env describes the node and its etcd configuration to a source. The zero value of a field means that
+// it is not set.
 type Env struct {
-	Size            int              // members expected
+	Size            int              // expected number of members
 	PeerScheme      string           // "http" or "https", from the peer TLS configuration
-	ClientScheme    string           // the same for clients
+	ClientScheme    string           // "http" or "https", from the client TLS configuration
 	PeerPorts       []uint16         // ports of listen-peer-urls (or of initial-advertise-peer-urls)
 	MappedPorts     bool             // the ports in the records may differ from those that etcd listens on
 	ClientListeners []Listener       // listen-client-urls
-	ClientURLs      []string         // advertise-client-urls; if set, no source is asked for client URLs
+	ClientURLs      []string         // advertise-client-urls; if set, client URLs are not looked up in the source
 	ServiceSuffix   string           // discovery-srv-name
-	DNSServers      []netip.AddrPort // --dns-server; empty: those of ResolvConf
-	ResolvConf      string           // "": "/etc/resolv.conf"
+	DNSServers      []netip.AddrPort // --dns-server; if empty, the servers in ResolvConf are used
+	ResolvConf      string           // if empty, "/etc/resolv.conf" is used
 	Token           string           // initial-cluster-token
-	PluginDirs      []string         // where exec: looks for plugins
-	Pod             bool             // this process runs in a pod; for hints, and for shorter first waits
-	LocalAddrs      []netip.Addr     // this node's addresses; empty: all addresses of this host
+	PluginDirs      []string         // directories that the exec: source searches for plugins
+	Pod             bool             // whether this process runs in a pod; affects hints and shortens the first retry delays
+	LocalAddrs      []netip.Addr     // this node's addresses; if empty, all addresses of this host are used
 	Log             *zap.Logger
 
-	// NoMember is set if this process does not belong to a member. A short SRV name is then completed
-	// as by Go's resolver, without regard to LocalAddrs.
+	// NoMember is set if this process is not acting for a member. A short SRV name is then expanded
+	// with the search list in the same way as by Go's resolver, regardless of LocalAddrs.
 	NoMember bool
 }
 
-// Kubernetes reports whether advice about Services and pods makes sense for a host
-// name: it is a name of a Kubernetes cluster, or this process runs in a pod.
+// Kubernetes reports whether hints about Services and pods apply to host. They do if host is a
+// Kubernetes cluster DNS name, or if this process is running in a pod.
 func (e Env) Kubernetes(host string) bool {
 	return e.Pod || slices.Contains(strings.Split(host, "."), "svc")
 }
@@ -103,17 +103,18 @@ func (e Env) ClientPort(port uint16) bool {
 		slices.ContainsFunc(e.ClientListeners, func(l Listener) bool { return l.Port == port })
 }
 
-// Factory makes the provider of a source URL, without any request. Registry.Open has
-// set PeerScheme, ClientScheme, ResolvConf and Log in env. The error says what is wrong
-// with the source; Open adds the source and makes it an *Error of kind Config.
+// A Factory creates the provider for a source URL, without making any requests. [Registry.Open] sets
+// PeerScheme, ClientScheme, ResolvConf and Log in env before calling it. An error should describe what
+// is wrong with the source. Open adds the source to the error and converts it to an *Error of kind
+// Config.
 type Factory func(source *url.URL, env Env) (Provider, error)
 
-// Registry maps the scheme of a source URL, in lower case, to its factory. Write it as a map
-// literal: then a duplicate scheme does not compile.
+// Registry maps the lower-case scheme of a source URL to its factory. Write it as a map literal, so
+// that a duplicate scheme is a compile error.
 type Registry map[string]Factory
 
-// Open makes the provider for a source URL such as "srv://example.org", without any
-// request. If the URL is wrong, the error is an *Error of kind Config.
+// Open returns the provider for a source URL such as "srv://example.org", without making any requests.
+// If the URL is invalid, it returns an *Error of kind Config.
 func (r Registry) Open(source string, env Env) (Provider, error) {
 	bad := func(format string, args ...any) (Provider, error) {
 		return nil, &Error{
@@ -184,16 +185,16 @@ func shown(source string) string {
 	return s
 }
 
-// Kind says what an error of this package means for the caller.
+// Kind classifies an [Error], so that the caller can decide how to handle it.
 type Kind int
 
-// The kinds of errors, each with the exit status that it leads to.
+// The kinds of errors. The corresponding exit status of the etcdinit command is in parentheses.
 const (
-	Retry    Kind = iota + 1 // not complete or not reachable yet; ask again (30)
+	Retry    Kind = iota + 1 // the source is incomplete or not reachable yet; try again (30)
 	Config                   // a malformed source or option (20)
-	Unusable                 // a complete, definite answer that cannot be used (40)
-	NotSelf                  // this host is not one of the peers, or several (41)
-	Plugin                   // a plugin failed for good or broke the contract (33)
+	Unusable                 // a complete, definitive result that cannot be used (40)
+	NotSelf                  // this host matches none of the peers, or more than one (41)
+	Plugin                   // a plugin failed permanently or violated the contract (33)
 )
 
 // Error reports why discovery failed: a short cause, the evidence, and hints.
@@ -201,26 +202,28 @@ type Error struct {
 	Kind Kind
 	// Msg is the cause in at most 100 characters, not counting one path, URL or DNS name.
 	Msg string
-	// Details are the evidence, one fact in each. Peers with the same problem share an entry.
+	// Details lists the evidence, one fact per entry. Peers with the same problem share an entry.
 	Details []string
-	// After is how long the source asks to be left alone (a plugin's retryAfter, HTTP's
-	// Retry-After); 0: it does not say.
+	// After is the delay that the source requested before the next attempt (a plugin's retryAfter, or
+	// the HTTP Retry-After header). It is zero if the source did not request one.
 	After time.Duration
 	Err   error // the cause, or nil
 
-	// Stale is how long caches may still give the answer that led to an Unusable or a Config: Await asks
-	// again until then, but not longer than half a minute. 0: the error is final.
+	// Stale is how long the result that caused an Unusable or Config error may remain cached. Await
+	// keeps retrying for that long, up to 30 seconds. If Stale is zero, Await does not retry such an
+	// error.
 	Stale time.Duration
-	// AtDeadline is the kind of a Retry that lasts until the deadline; 0: Retry.
+	// AtDeadline is the kind that Await reports if this Retry error persists until the deadline. If it
+	// is zero, the kind remains Retry.
 	AtDeadline Kind
-	// Negative is set for a Retry if the source has answered that it has no such name or no peers. It
-	// is not set if the source could not be reached.
+	// Negative is set on a Retry error if the source responded that the name does not exist or that
+	// there are no peers. It is not set if the source was unreachable.
 	Negative bool
-	// Seen are the peers that a Retry has found so far. They are only for
-	// progress messages, never an answer.
+	// Seen lists the peers that were found before a Retry error. Use it only for progress messages,
+	// never as a result.
 	Seen []Peer
-	// Hints say what to check. Await shows those of a Retry only after a while, because most
-	// waits end on their own.
+	// Hints suggest what to check. Await includes the hints of a Retry error only after it has been
+	// waiting for a while, because most such errors are temporary.
 	Hints []string
 }
 
@@ -244,8 +247,8 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Named puts a name before an error: what was asked, or which server. If err is not an *Error,
-// it becomes a Retry.
+// Named returns err prefixed with name, which identifies the query or the server. If err is not an
+// *Error, the result is of kind Retry.
 func Named(name string, err error) *Error {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {

@@ -14,17 +14,17 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
-// CheckStable refuses names that are known to change with the host or the container, because a
-// member keeps its name and its URL for life:
+// CheckStable returns an error if a name is known to change with the host or the container, because a
+// member keeps its name and URL permanently. It rejects:
 //
-//   - a name that is made from an address, such as ip-10-0-0-1
-//   - a label that is only the ID of a container or a task, as in Docker Swarm
+//   - a name that is derived from an address, such as ip-10-0-0-1
+//   - a label that consists only of a container or task ID, as in Docker Swarm
 //   - a label that contains a UUID
 //   - the name of a Deployment's pod
 //
-// An ID does not count in the name of a StatefulSet's pod, in a numbered series, or in the domain
-// that all peers share. Every other name is accepted, however random it looks. So are an address
-// instead of a name, and a peer with AsIs. CheckStable is part of Check.
+// An ID is allowed in the name of a StatefulSet's pod, in a numbered series, and in the domain that all
+// peers share. Every other name is accepted, however random it looks. An IP address in place of a name
+// is also accepted, as is any peer with AsIs set. [Check] calls CheckStable.
 func CheckStable(peers []Peer) error {
 	shared := sharedLabels(peers)
 	for _, p := range peers {
@@ -167,8 +167,8 @@ func containsSpelling(name, spelled string) bool {
 	}
 }
 
-// PodHash reports whether a host's first label is the one that Kubernetes DNS makes from the
-// address of a pod without a host name.
+// PodHash reports whether the first label of host looks like the hash that Kubernetes DNS generates
+// from the address of a pod that has no host name.
 func PodHash(host string) bool { return isHash(firstLabel(host)) }
 
 // isHash recognises the labels that Kubernetes DNS makes from an address: the eight digits of

@@ -13,20 +13,22 @@ import (
 	"time"
 )
 
-// Main is the complete main function of a plugin: it reads the request, asks discover for the
+// Main implements the main function of a plugin: it reads the request, calls discover to obtain the
 // peers, prints the response and exits. It never returns.
 //
-// discover returns the peers that it has found, also if they are fewer than Request.Size, because
-// etcdinit counts them itself. If the lookup fails, it returns an error. Retryf and Configf make errors
-// that etcdinit understands; any other error has the code internal. The context ends shortly
-// before the plugin is killed.
+// The discover function should return the peers that it found, even if there are fewer than
+// Request.Size, because etcdinit checks the count itself. If the lookup fails, it should return an
+// error. Use [Retryf] or [Configf] to tell etcdinit how to handle the error. Any other error is
+// reported with [CodeInternal], except that [context.DeadlineExceeded] is reported with [CodeRetry].
+// The context expires shortly before the plugin is killed.
 func Main(discover func(context.Context, Request) ([]Peer, error)) {
 	Info{}.Main(discover)
 }
 
-// Main is like the function Main, for a plugin with a name, a version and parameters.
-// Name defaults to the name of the executable, and Version to the version of the build. A request
-// that lacks a Required parameter gets an error of code config, and discover is not called.
+// Main is like the package-level [Main], for a plugin that declares a name, a version and parameters.
+// Name defaults to the name of the executable, and Version to the module version in the build
+// information. If a request omits a Required parameter, Main responds with [CodeConfig] and does not
+// call discover.
 func (i Info) Main(discover func(context.Context, Request) ([]Peer, error)) {
 	i.Name = cmp.Or(i.Name, filepath.Base(os.Args[0]))
 	if i.Version == "" {

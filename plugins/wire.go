@@ -3,22 +3,22 @@ package plugins
 import "time"
 
 const (
-	// Version is the version of the contract that this package speaks.
+	// Version is the version of the contract that this package implements.
 	Version = 1
-	// MaxResponse is how many bytes a plugin may print to stdout.
+	// MaxResponse is the maximum number of bytes that a plugin may print to stdout.
 	MaxResponse = 1 << 20
 )
 
-// The verbs of a Request.
+// Values for [Request.Verb].
 const (
 	VerbInfo     = "info"
 	VerbDiscover = "discover"
 )
 
-// The codes of an Error.
+// Values for [Error.Code].
 const (
 	CodeRetry    = "retry"    // the source is unreachable or not ready yet
-	CodeConfig   = "config"   // the parameters are wrong
+	CodeConfig   = "config"   // the parameters are invalid
 	CodeInternal = "internal" // the plugin cannot continue
 )
 
@@ -29,54 +29,54 @@ type Request struct {
 	// Timeout is the time until the plugin is killed, in seconds.
 	Timeout    float64           `json:"timeout,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
-	// Size is the expected number of members, Token etcd's initial-cluster-token; 0 and "" if
-	// not set.
+	// Size is the expected number of members, and Token is etcd's initial-cluster-token. Each has its
+	// zero value if it is not set.
 	Size  int    `json:"size,omitempty"`
 	Token string `json:"token,omitempty"`
 	Node  Node   `json:"node,omitzero"`
 }
 
-// Node is what etcdinit knows about its host.
+// Node describes the host that etcdinit is running on.
 type Node struct {
 	Hostname string `json:"hostname,omitempty"`
-	// Addresses are those of all interfaces, without loopback and link-local
-	// ones.
+	// Addresses lists the IP addresses of all interfaces, excluding loopback and link-local addresses.
 	Addresses []string `json:"addresses,omitempty"`
 }
 
-// Response is what a plugin prints to stdout: exactly one of Info, Peers and
-// Error.
+// Response is what a plugin prints to stdout. Exactly one of Info, Peers and Error must be set.
 type Response struct {
 	Version int    `json:"version"`
 	Info    *Info  `json:"info,omitempty"`
-	Peers   []Peer `json:"peers,omitzero"` // nil: absent; empty: no peers yet
-	// TTL is how many seconds caches may still return older peers.
+	Peers   []Peer `json:"peers,omitzero"` // omitted if nil; an empty list means no peers yet
+	// TTL is how long, in seconds, caches may keep returning an outdated list of peers.
 	TTL   float64 `json:"ttl,omitempty"`
 	Error *Error  `json:"error,omitempty"`
 }
 
-// Info is what a plugin says about itself.
+// Info describes a plugin.
 type Info struct {
 	Name             string `json:"name"`
 	Version          string `json:"version"`
 	ContractVersions []int  `json:"contractVersions"`
 	Description      string `json:"description,omitempty"`
-	// Parameters nil: the plugin accepts any; empty: it accepts none.
+	// Parameters lists the parameters that the plugin accepts. If it is nil, the plugin accepts any
+	// parameter. If it is empty but not nil, the plugin accepts none.
 	Parameters []Parameter `json:"parameters,omitzero"`
-	// TTL is how long caches may still give the plugin older peers; Main adds it to every answer.
+	// TTL is how long caches may keep returning an outdated list of peers to the plugin. Main includes
+	// it in every response that lists peers.
 	TTL time.Duration `json:"-"`
 }
 
-// Parameter is one key of the plugin's source.
+// Parameter describes a query key that the plugin accepts in its source URL.
 type Parameter struct {
 	Name        string `json:"name"`
 	Description string `json:"description,omitempty"`
 	Required    bool   `json:"required,omitempty"`
-	Default     string `json:"default,omitempty"` // for humans
+	Default     string `json:"default,omitempty"` // for display only; the plugin must apply the default itself
 }
 
-// Peer is one member of the cluster. Only Host is required; README.md has the defaults for the
-// rest.
+// Peer is one member of the cluster. Only Host is required. See README.md for the defaults of the other
+// fields.
 type Peer struct {
 	Name       string   `json:"name,omitempty"`
 	Host       string   `json:"host"`

@@ -47,12 +47,12 @@ type provider struct {
 	warnOfAddresses sync.Once
 }
 
-// New is the discovery.Factory of
+// New is the [discovery.Factory] for sources of the form
 //
 //	dns://HOST[:PORT][?names=auto|reverse|address][&hash-names=allow][&family=4|6][&server=IP[:PORT]]
 //
-// The default port is that of etcd's peer URLs if they all have the same one, otherwise
-// it is 2380. The option server may be repeated, and overrides --dns-server and resolv.conf.
+// The port defaults to the port of etcd's peer URLs if they all use the same one, and to 2380
+// otherwise. The server option may be repeated, and overrides --dns-server and resolv.conf.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if source.Opaque != "" || strings.Trim(source.Path, "/") != "" {
 		return nil, errors.New("want dns://HOST[:PORT], such as dns://etcd.example.org:2380, followed only by options")

@@ -19,13 +19,14 @@ import (
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
-// DefaultDirs are the default directories for plugins (rule 1.2).
+// DefaultDirs returns the directories that are searched for plugins by default (rule 1.2 in
+// plugins/README.md).
 func DefaultDirs() []string {
 	return []string{"/opt/etcdinit/plugins", "/usr/local/lib/etcdinit/plugins", "/usr/lib/etcdinit/plugins"}
 }
 
-// Find returns the absolute path of the plugin with that name: the first file with the name in
-// dirs. If no directory has it, or it must not be run, the error is a *discovery.Error.
+// Find returns the absolute path of the named plugin, which is the first file with that name in dirs.
+// It returns a *discovery.Error if there is no such file, or if the file must not be run.
 func Find(dirs []string, name string) (string, error) {
 	if !plugins.ValidName(name) {
 		return "", &discovery.Error{
@@ -67,18 +68,18 @@ func names(found []Found) string {
 	return phrase.List(found, ", ", func(f Found) string { return f.Name })
 }
 
-// Found is a file in a plugin directory whose name is a plugin name.
+// Found describes a file in a plugin directory that has a valid plugin name.
 type Found struct {
 	Name string
 	Path string
-	// Shadowed: an earlier directory has a file with the same name.
+	// Shadowed reports whether an earlier directory contains a file with the same name.
 	Shadowed bool
-	// Err is why it must not be run, or nil.
+	// Err is the reason why the file must not be run, or nil if it may be run.
 	Err error
 }
 
-// List returns all plugins in dirs, by name; if there are several with one name, the one that
-// is run comes first. A missing directory counts as empty.
+// List returns all plugins in dirs, sorted by name. If several have the same name, the one that would
+// be run comes first. A missing directory is treated as empty.
 func List(dirs []string) []Found {
 	var list []Found
 	for _, dir := range orDefault(dirs) {
@@ -104,7 +105,7 @@ func List(dirs []string) []Found {
 	return list
 }
 
-// Info asks a plugin for its info.
+// Info sends an info request to the named plugin and returns the result.
 func Info(ctx context.Context, name string, env discovery.Env) (plugins.Info, error) {
 	p, err := opened(&url.URL{Scheme: "exec", Opaque: name}, env)
 	if err != nil {
@@ -113,8 +114,9 @@ func Info(ctx context.Context, name string, env discovery.Env) (plugins.Info, er
 	return p.loadInfo(ctx)
 }
 
-// Call asks the plugin of a source for the peers once, and returns the request and the output
-// so far, even after an error. It does not check the parameters against the plugin's info.
+// Call sends a single discover request to the plugin that source specifies. It returns the request and
+// any output received, even if an error occurs. It does not check the parameters against the plugin's
+// info.
 func Call(ctx context.Context, source *url.URL, env discovery.Env) (Exchange, error) {
 	p, err := opened(source, env)
 	if err != nil {

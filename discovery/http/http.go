@@ -44,13 +44,13 @@ type provider struct {
 	dns     *resolve.Client
 }
 
-// New is the discovery.Factory of
+// New is the [discovery.Factory] for sources of the form
 //
 //	http://HOST[:PORT]/PATH[?QUERY]
 //	https://HOST[:PORT]/PATH[?QUERY]
 //
-// The options etcdinit-ca-file, etcdinit-token-file, etcdinit-cert-file and etcdinit-key-file
-// in the query are for this program; the server gets the rest of it.
+// The query parameters etcdinit-ca-file, etcdinit-token-file, etcdinit-cert-file and etcdinit-key-file
+// configure the provider. The rest of the query is sent to the server.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	u := *source
 	u.RawQuery = ""

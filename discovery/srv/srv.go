@@ -43,14 +43,15 @@ const maxName = 253
 // longer than that, the server is slow, so the query gets this time again once they have arrived.
 const clientTime = time.Second
 
-// New is the discovery.Factory of
+// New is the [discovery.Factory] for sources of the form
 //
 //	srv://DOMAIN[?service=LABEL][&name=SUFFIX][&server=IP[:PORT]][&client=off|LABEL][&hash-names=allow][&family=4|6]
 //
-// It asks for _etcd-server-ssl._tcp.DOMAIN if peers use TLS, else for
-// _etcd-server._tcp.DOMAIN. name, or etcd's discovery-srv-name, is appended to the label;
-// service replaces the complete label. server may be repeated, and overrides --dns-server and
-// the servers of resolv.conf. A DOMAIN without a final dot may be completed with the search list.
+// The provider queries _etcd-server-ssl._tcp.DOMAIN if peers use TLS, and _etcd-server._tcp.DOMAIN
+// otherwise. The name option, or etcd's discovery-srv-name, is appended to the service label. The
+// service option replaces the entire label. The server option may be repeated, and overrides
+// --dns-server and the servers in resolv.conf. A DOMAIN without a trailing dot may be expanded with the
+// DNS search list.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if source.Opaque != "" || strings.Trim(source.Path, "/") != "" || source.Port() != "" {
 		return nil, errors.New("want srv://DOMAIN, such as srv://example.org, followed only by options")

@@ -18,12 +18,12 @@ type provider struct {
 	dns   *resolve.Client
 }
 
-// New is the discovery.Factory of
+// New is the [discovery.Factory] for sources of the form
 //
 //	static:?peer=[NAME=]URL[,URL…][&peer=…]
 //
-// The list is complete: a different size is a Config error. Host names are resolved at every
-// try.
+// The list is taken to be complete, so it is a Config error if the expected size differs from its
+// length. Host names are resolved again on every attempt.
 func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if source.Host != "" || source.Opaque != "" || source.Path != "" {
 		return nil, errors.New("want static:?peer=NAME=https://HOST:PORT&peer=… and nothing before the '?'")

@@ -14,42 +14,42 @@ import (
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
-// DefaultTimeout is how long a plugin may take for one call here.
+// DefaultTimeout is the default time limit for each call to the plugin under test.
 const DefaultTimeout = 10 * time.Second
 
-// Options say how to ask the plugin.
+// Options specifies how to call the plugin.
 type Options struct {
-	// Parameters are those of a source that works on this machine.
+	// Parameters are passed to the plugin. They must describe a source that works on this machine.
 	Parameters map[string]string
-	// Size is the number of peers that the source has. 0 means unknown: then discover may also
-	// answer with an error.
+	// Size is the number of peers that the plugin is expected to find. Zero means unknown, in which
+	// case the plugin may also respond to a discover request with an error.
 	Size int
-	// Env is the plugin's environment, NAME=value.
+	// Env is the plugin's environment. Each entry has the form NAME=value.
 	Env []string
-	// Timeout is for one call; 0: DefaultTimeout.
+	// Timeout is the time limit for each call. If it is zero, DefaultTimeout is used.
 	Timeout time.Duration
 }
 
 // Status is the result of a check.
 type Status string
 
-// The statuses.
+// The possible results of a check.
 const (
 	Pass Status = "pass"
 	Fail Status = "fail"
 	Skip Status = "skip"
 )
 
-// Check is one rule, or a few, and the result.
+// Check is the result of checking one or more rules of the contract.
 type Check struct {
 	Name   string        `json:"name"`
-	Rule   string        `json:"rule"` // number in plugins/README.md
+	Rule   string        `json:"rule"` // rule number in plugins/README.md
 	Status Status        `json:"status"`
-	Reason string        `json:"reason,omitempty"` // why it failed or was skipped; otherwise, what was seen
+	Reason string        `json:"reason,omitempty"` // why the check failed or was skipped; otherwise, what it observed
 	Took   time.Duration `json:"took"`
 }
 
-// Report is all checks of one plugin.
+// Report holds the results of all checks for one plugin.
 type Report struct {
 	Path   string        `json:"path"`
 	Info   *plugins.Info `json:"info,omitempty"`
@@ -68,7 +68,7 @@ type TB interface {
 	Errorf(format string, args ...any)
 }
 
-// Test runs the checks and fails the test for each that fails.
+// Test runs all checks on the plugin at path, and reports each failed check as a test error.
 func Test(t TB, path string, opts Options) {
 	for _, c := range Run(t.Context(), path, opts).Checks {
 		if c.Status == Fail {
@@ -103,8 +103,8 @@ type check struct {
 	do         action
 }
 
-// Run runs all checks, each with its own calls. A check that needs the result of a failed one
-// is skipped.
+// Run runs all checks on the plugin at path and returns the results. Each check calls the plugin
+// separately. A check that depends on a failed check is skipped.
 func Run(ctx context.Context, path string, opts Options) Report {
 	if opts.Timeout <= 0 {
 		opts.Timeout = DefaultTimeout

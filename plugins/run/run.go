@@ -13,29 +13,29 @@ import (
 // Grace is how long stdout may stay open after a plugin has exited.
 const Grace = 500 * time.Millisecond
 
-// Call is one call of a plugin.
+// Call describes one invocation of a plugin.
 type Call struct {
 	Path    string   // absolute
-	Env     []string // NAME=value; nothing else is in the environment
+	Env     []string // the entire environment, as NAME=value entries
 	Request []byte
 	// Stderr receives each line that the plugin prints to stderr. If it is nil, the lines are dropped.
 	Stderr func(line string)
 }
 
-// Result is what a plugin did.
+// Result describes the outcome of a call.
 type Result struct {
 	Stdout   []byte
 	Status   int    // the exit status, or -1 if a signal killed the plugin
-	LastLine string // the last line on stderr that was not empty
+	LastLine string // the last non-empty line on stderr
 	Took     time.Duration
-	// Left names the files that the plugin left in its working directory.
+	// Left lists the files that the plugin left in its working directory.
 	Left []string
 }
 
-// Reason is why a call has no usable output.
+// Reason identifies why a call produced no usable output.
 type Reason int
 
-// The reasons.
+// The reasons why a call can fail.
 const (
 	NotStarted Reason = iota + 1 // the system could not start the plugin
 	TimedOut                     // it was killed at the deadline
@@ -44,7 +44,7 @@ const (
 	Killed                       // it was killed by another process's signal
 )
 
-// Error reports a call without usable output. Its text continues "plugin NAME".
+// Error describes a call that produced no usable output. Its message is worded to follow "plugin NAME".
 type Error struct {
 	Reason Reason
 	Msg    string
@@ -60,15 +60,16 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Do calls the plugin. The context should have a deadline. An exit status other than 0 is not an
-// error. An error is an *Error, or the context's error if the caller canceled the call.
+// Do calls the plugin. The context should have a deadline. A non-zero exit status is not an error. The
+// returned error is an *Error, or the context's error if the caller canceled the call.
 func Do(ctx context.Context, c Call) (Result, error) {
 	r, err := pluginexec.Do(ctx, pluginexec.Call{Path: c.Path, Env: c.Env, Request: c.Request, Stderr: c.Stderr})
 	return Result{Stdout: r.Stdout, Status: r.Status, LastLine: r.LastLine, Took: r.Took, Left: r.LeftFiles}, convert(err)
 }
 
-// Check returns an *Error with the reason NotStarted unless the file may be run as a plugin. It
-// must be a regular, executable file of root or this user that other users cannot write.
+// Check returns an *Error with reason NotStarted if the file must not be run as a plugin. A plugin must
+// be a regular, executable file that is owned by root or the current user and is not writable by other
+// users.
 func Check(path string) error {
 	return convert(pluginexec.Check(path))
 }
