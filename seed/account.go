@@ -6,9 +6,9 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/membersdb"
 )
 
-// Account is what a member's database has about one of etcd's users.
+// Account describes an etcd user, as stored in a member's database.
 type Account struct {
-	// Required means that authentication is on. Otherwise the other fields are empty.
+	// Required reports whether authentication is enabled. If it is false, the other fields are empty.
 	Required bool
 	Exists   bool
 	Roles    []string
@@ -16,8 +16,7 @@ type Account struct {
 	PasswordHash []byte
 }
 
-// ReadAccount reads a user's account from the database of a member whose etcd does not run. It writes
-// nothing.
+// ReadAccount reads a user's account from the database of a stopped member. It does not write anything.
 func ReadAccount(dataDir, user string) (Account, error) {
 	auth, err := membersdb.ReadAuth(filepath.Join(dataDir, dbFile), user, lockWait)
 	if err != nil {

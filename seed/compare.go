@@ -6,23 +6,23 @@ import (
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 )
 
-// Comparison compares a stored member with a plan.
+// Comparison is the result of comparing a stored member with a plan.
 type Comparison struct {
-	// SameMember reports whether the stored entry of this member has the peer URLs
-	// of the plan, in any spelling, and perhaps more. It alone decides whether the
-	// data may be used, because no two members share a URL.
+	// SameMember reports whether the stored entry for this member includes all peer URLs in the plan,
+	// in any equivalent spelling. This field alone determines whether the data may be used, because no
+	// two members share a URL.
 	SameMember bool
-	// StoredSelf is the stored entry. If there is none (a joining member that has not
-	// caught up, a removed member), only its ID is set.
+	// StoredSelf is the stored entry for this member. If there is none, because the member is joining
+	// and has not caught up or because it was removed, only the ID is set.
 	StoredSelf Member
-	// Wanted is the plan's own member.
+	// Wanted is this member as the plan describes it.
 	Wanted Member
-	// Added are members of the plan that are not in the data, Removed are members of
-	// the data that are not in the plan. They are compared by peer URL.
+	// Added lists the members that are in the plan but not in the data. Removed lists the members that
+	// are in the data but not in the plan. Members are compared by peer URL.
 	Added, Removed []Member
 }
 
-// Compare compares a stored member with a plan. It reads nothing.
+// Compare compares the stored member with a plan. It does not access the disk.
 func (s *State) Compare(p *Plan) Comparison {
 	c := Comparison{
 		StoredSelf: Member{ID: s.MemberID},

@@ -13,15 +13,17 @@ import (
 // joinedNote is the file that marks what a join has moved aside, once that join is over.
 const joinedNote = "etcdinit-join-completed"
 
-// UnfinishedJoinDirs lists those of SetAsideDirs and NotJoinedDirs that NoteJoinCompleted has not marked.
+// UnfinishedJoinDirs returns the directories from [SetAsideDirs] and [NotJoinedDirs] that
+// [NoteJoinCompleted] has not marked.
 func UnfinishedJoinDirs(st *State) []string {
 	return slices.DeleteFunc(slices.Concat(SetAsideDirs(st), NotJoinedDirs(st)), func(dir string) bool {
 		return exists(filepath.Join(dir, joinedNote))
 	})
 }
 
-// NoteJoinCompleted records durably in each of UnfinishedJoinDirs that the node has become a member since.
-// The directories keep their names and their data. It does nothing unless st is a member that may start.
+// NoteJoinCompleted durably records in each directory from [UnfinishedJoinDirs] that the node has since
+// become a member. The directories keep their names and their data. NoteJoinCompleted does nothing
+// unless st is Valid and not pending.
 func NoteJoinCompleted(st *State) error {
 	if st.Kind != Valid || st.Pending {
 		return nil

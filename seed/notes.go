@@ -15,13 +15,14 @@ import (
 // Notes are files in member/, so they move with the data. Only their names have a meaning.
 const replacedPrefix = "etcdinit-replaced-by-"
 
-// Notes are findings of earlier runs about a member's data.
+// Notes holds what earlier runs recorded about a member's data.
 type Notes struct {
-	// ReplacedBy are the clusters because of which a start was refused.
+	// ReplacedBy lists the clusters that were found to have replaced this member's cluster, which
+	// prevented the member from starting.
 	ReplacedBy []types.ID
 }
 
-// ReadNotes returns the notes in a data directory that has a member.
+// ReadNotes returns the notes in a data directory that contains a member.
 func ReadNotes(dataDir string) (Notes, error) {
 	entries, err := os.ReadDir(filepath.Join(dataDir, memberDir))
 	if err != nil {
@@ -38,7 +39,7 @@ func ReadNotes(dataDir string) (Notes, error) {
 	return notes, nil
 }
 
-// NoteReplaced records durably that another cluster has taken the place of this member's.
+// NoteReplaced durably records that another cluster has replaced this member's cluster.
 func NoteReplaced(dataDir string, by types.ID) error {
 	return writeNote(dataDir, replacedPrefix+by.String(), "etcdinit: this data is not started while cluster "+by.String()+" answers\n")
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// RemoveRootSpareSegments removes root's 0.tmp and 1.tmp from a WAL directory of another user, and returns
-// the removed paths. While an etcd runs on the data, it removes nothing, and the error is of kind Busy.
+// RemoveRootSpareSegments removes root-owned 0.tmp and 1.tmp files from a WAL directory that belongs to
+// another user, and returns the removed paths. If etcd is running on the data, it removes nothing and
+// returns an error of kind Busy.
 //
-// etcd allocates its next WAL segment under one of these names (wal.filePipeline), and only a clean stop
-// removes the file. It has no entries. An etcd that cannot open it starts, but exits when its present
-// segment is full.
+// etcd preallocates its next WAL segment under one of these names (wal.filePipeline), and removes the
+// file only on a clean shutdown. The file contains no entries. If etcd cannot open the file, it still
+// starts, but exits when its current segment is full.
 func RemoveRootSpareSegments(dataDir, walDir string) ([]string, error) {
 	dirs, err := resolvedLayout(dataDir, walDir)
 	if err != nil {

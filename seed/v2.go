@@ -13,13 +13,13 @@ import (
 // and 3.5 serve with enable-v2. These keys are not in the database, so a member that is built from
 // the database alone loses them.
 //
-// It looks for keys in the newest intact .snap file, and for v2 writes in the log after that file.
-// A key that the log writes and later deletes still counts. It may read the whole log, and it
-// writes nothing. After an error the answer is unknown.
+// It looks for keys in the newest intact .snap file, and for v2 writes in the log after that file. A
+// key that is written and later deleted in the log is still reported. HasV2Data may read the entire
+// log, and does not write anything. If it returns an error, it is unknown whether there is v2 data.
 func HasV2Data(st *State) (bool, error) { return hasV2Data(st, true) }
 
-// HasListedV2Data is HasV2Data without the hidden keys of a .snap file, whose names begin with an
-// underscore. etcd 3.6 does not notice those.
+// HasListedV2Data is like [HasV2Data], but ignores hidden keys in a .snap file, whose names begin with
+// an underscore. etcd 3.6 does not detect hidden keys.
 func HasListedV2Data(st *State) (bool, error) { return hasV2Data(st, false) }
 
 func hasV2Data(st *State, hidden bool) (bool, error) {

@@ -6,11 +6,13 @@ import (
 	"github.com/etcdinit/etcdinit/seed/internal/stage"
 )
 
-// OnVolume reports whether the volume of a data directory has a file with this name: in the
-// directory itself, or in one above it, up to the volume's root. Many data directories are a folder
-// of their volume. The directory need not exist yet. If the volume is not mounted, its file is not
-// there, whatever else the directory below the mount point has. A file in / does not count: the
-// search ends there when the volume is missing, and / often has its own lost+found.
+// OnVolume reports whether a file with the given name exists on the data directory's volume, either in
+// the directory itself or in a parent up to the root of the volume. Parents are searched because the
+// data directory is often a subdirectory of its volume. The data directory need not exist yet.
+//
+// If the volume is not mounted, its file is not found, regardless of what else the underlying directory
+// contains. A file in / is ignored, because the search ends there when the volume is missing, and /
+// often has its own lost+found.
 func OnVolume(dataDir, name string) bool {
 	dir, err := filepath.Abs(dataDir)
 	if err == nil {

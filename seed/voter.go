@@ -10,8 +10,8 @@ import (
 )
 
 // WasVoter reports whether the log or a .snap file shows that this member has been a voter. The
-// database cannot tell this once the member has applied its own removal. WasVoter reads the whole log
-// and writes nothing.
+// database no longer records this once the member has applied its own removal. WasVoter reads the
+// entire log, and does not write anything.
 func WasVoter(st *State) (bool, error) {
 	known, _, err := raftVoters(st)
 	return slices.Contains(known, uint64(st.MemberID)), err
