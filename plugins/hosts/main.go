@@ -1,5 +1,5 @@
-// Command hosts is a plugin of etcdinit that finds the peers in a hosts file. It is an example
-// for plugin authors; plugins/README.md is the contract.
+// Command hosts is an etcdinit plugin that discovers peers from a hosts file. It is an example for
+// plugin authors. See plugins/README.md for the contract.
 package main
 
 import (

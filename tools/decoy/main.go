@@ -1,6 +1,6 @@
-// Command decoy runs a command in a shell like that of an etcd operator, and fails if the command uses
-// that operator's etcd. The variables for endpoints name a listener on loopback, and PATH begins with
-// programs that only record their calls.
+// Command decoy runs a command in an environment that resembles an etcd operator's shell, and fails if
+// the command uses the operator's etcd. The endpoint environment variables point to a loopback
+// listener, and PATH begins with stubs that only record their calls.
 //
 //	decoy COMMAND [ARGUMENT...]
 //

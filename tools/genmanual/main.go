@@ -1,6 +1,7 @@
-// Command genmanual writes the manual of the packages: all of docs, and the pages for deployments, plugins and
-// discovery sources. The pages of docs move to the top folder, so it rewrites the links. A link to any other
-// file leads to the repository. Run it in the project's root, with a DIR that exists:
+// Command genmanual writes the manual that ships in the packages: everything in docs, and the pages for
+// deployments, plugins and discovery sources. It moves the pages in docs to the top-level directory and
+// rewrites links to match. Links to any other file point to the repository. Run it in the project's
+// root directory, with an existing DIR:
 //
 //	go run ./tools/genmanual VERSION DIR
 package main

@@ -1,4 +1,4 @@
-// Package dnstest gives a test its own DNS server.
+// Package dnstest starts a dedicated DNS server for a test.
 package dnstest
 
 import (

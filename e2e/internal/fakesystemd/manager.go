@@ -1,7 +1,7 @@
 //go:build e2e
 
-// Package fakesystemd stands in for systemd on a host of the lab, so that the manual's systemctl
-// and journalctl commands run as printed.
+// Package fakesystemd simulates systemd on a lab host, so that the manual's systemctl and journalctl
+// commands run as printed.
 //
 // It reads the host's real units and drop-ins, and runs their commands with their user, variables and
 // directories. It has no sandbox and no ordering, its timers never fire, and it does not restart a

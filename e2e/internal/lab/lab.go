@@ -1,7 +1,7 @@
 //go:build e2e
 
-// Package lab gives an end-to-end test its own hosts: each in a network namespace with its own
-// addresses, its own resolv.conf and its own disk, on a separate bridge.
+// Package lab provides isolated hosts for an end-to-end test. Each host runs in a network namespace
+// with its own addresses, resolv.conf and disk, and each test uses a separate bridge.
 //
 // An example:
 //

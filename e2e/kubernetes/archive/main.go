@@ -1,5 +1,5 @@
-// Command archive makes an image of one layer from static programs, in the format of "docker
-// save", without a container engine.
+// Command archive builds a single-layer image from static binaries, in the format of "docker save",
+// without a container engine.
 //
 //	archive IMAGE ARCHIVE COMMAND FILE=PATH...
 //

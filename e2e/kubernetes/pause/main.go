@@ -1,4 +1,4 @@
-// Command pause keeps the namespaces of a pod until it gets a signal.
+// Command pause holds a pod's namespaces open until it receives a signal.
 package main
 
 import (

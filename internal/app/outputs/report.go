@@ -1,5 +1,5 @@
-// Package outputs writes the files that tell machines how a run ended: the JSON report of --report,
-// and the Prometheus metrics of --metrics-file.
+// Package outputs writes the machine-readable results of a run: the JSON report for --report, and the
+// Prometheus metrics for --metrics-file.
 package outputs
 
 import (

@@ -1,5 +1,6 @@
-// Package checktrace lets a caller of package seed follow the check of a snapshot's database. The hook
-// travels in a context, as in net/http/httptrace, because it is not part of seed's public API.
+// Package checktrace lets a caller of package seed trace the progress of a snapshot's database check.
+// The hook is carried in a context, as in net/http/httptrace, because it is not part of seed's public
+// API.
 package checktrace
 
 import "context"

@@ -1,4 +1,5 @@
-// Package dnscache names a DNS cache as the possible cause of an answer that cannot be used.
+// Package dnscache tracks whether DNS results came from a cache, and provides a hint that points to
+// that cache as a possible cause of an unusable result.
 package dnscache
 
 import (

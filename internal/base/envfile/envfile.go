@@ -1,5 +1,5 @@
-// Package envfile reads a file as systemd reads an EnvironmentFile. The rules are those of
-// systemd.exec(5). They are not a shell's: nothing is expanded, and a # after a value belongs to it.
+// Package envfile parses a file as systemd parses an EnvironmentFile, following systemd.exec(5). Unlike
+// in a shell, nothing is expanded, and a # after a value is part of the value.
 package envfile
 
 import (

@@ -1,5 +1,6 @@
-// Package etcdversion reads etcd's versions, and knows what differs between its releases. Callers ask
-// a named question and compare no numbers. Only the table of etcd's settings is elsewhere, in etcdconf.
+// Package etcdversion parses etcd versions and describes the differences between releases. Callers use
+// its named predicates instead of comparing version numbers. The one exception is the table of etcd's
+// settings, which is in etcdconf.
 package etcdversion
 
 import (

@@ -1,5 +1,5 @@
-// Package flagname finds the name of a flag in a command line, and converts between the spellings of a
-// flag and of its variable.
+// Package flagname finds the name of a flag in a command line, and converts between flag names and the
+// corresponding environment variable names.
 package flagname
 
 import "strings"

@@ -1,5 +1,5 @@
-// Package hosturl reads and writes the URLs that etcd members listen on and
-// advertise: scheme://host:port and nothing else.
+// Package hosturl parses and formats the URLs that etcd members listen on and advertise. They must have
+// exactly the form scheme://host:port.
 package hosturl
 
 import (

@@ -1,6 +1,6 @@
-// Package httpget has the rules that all downloads from a web server share: which redirects are
-// safe, how long a server may ask us to wait, and whether the end of a body can be trusted. Peer
-// lists and snapshots both use them.
+// Package httpget implements the rules that all HTTP downloads share: which redirects are safe, how
+// long a server may ask the client to wait, and whether a response body is known to be complete. They
+// apply to both peer lists and snapshots.
 package httpget
 
 import (

@@ -1,5 +1,5 @@
-// Package logonce keeps a wait from repeating itself in the log. A wait repeats its lookups and probes,
-// and their packages do not know that.
+// Package logonce suppresses duplicate log messages while a command is waiting. A waiting command
+// repeats its lookups and probes, and the packages that perform them are unaware of the repetition.
 package logonce
 
 import (

@@ -1,5 +1,6 @@
-// Package mainthread keeps a program off its main thread. Linux gives a signal to that thread even while it
-// hangs in a file system whose server is down, and the program would then never see SIGTERM.
+// Package mainthread keeps a program off its main thread. Linux delivers signals to that thread even
+// while it is blocked on a file system whose server is down, and the program would then never see
+// SIGTERM.
 package mainthread
 
 // calls is nil unless Reserve runs.

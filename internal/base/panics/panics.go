@@ -1,5 +1,6 @@
-// Package panics carries a panic from a goroutine to the one that waits for it, and turns a panic into
-// an error. A panic that no goroutine recovers ends the process, and with it the start of a healthy member.
+// Package panics propagates a panic from a goroutine to the goroutine that is waiting for it, and
+// converts panics to errors. An unrecovered panic would terminate the process and so prevent a healthy
+// member from starting.
 package panics
 
 import (

@@ -1,4 +1,4 @@
-// Package phrase writes lists in messages.
+// Package phrase formats lists, members and durations for messages.
 package phrase
 
 import (

@@ -1,4 +1,4 @@
-// Package roster derives a cluster ID from the disks with which the cluster starts.
+// Package roster derives a cluster ID from the IDs of the disks with which the cluster is bootstrapped.
 //
 // Every empty data directory gets a random disk ID, and a roster lists the disk ID of each member.
 // A member that loses its data gets a new disk ID and therefore another cluster ID, so etcd never

@@ -1,5 +1,5 @@
-// Package sleep waits on a context. It also tells the two ways apart in which a command's context
-// ends: its --timeout, and a signal.
+// Package sleep provides waits that a context can interrupt. It also distinguishes the two reasons why
+// a command's context can be done: --timeout expired, or a signal was received.
 package sleep
 
 import (

@@ -1,5 +1,6 @@
-// Package smallfile reads files that must fit in memory, such as configurations and certificates.
-// A wrong path, like that of a snapshot or of /dev/zero, is refused before it uses up the memory.
+// Package smallfile reads files that must fit in memory, such as configuration files and certificates.
+// If a path mistakenly refers to something large, such as a snapshot or /dev/zero, the read fails
+// before it exhausts memory.
 package smallfile
 
 import (

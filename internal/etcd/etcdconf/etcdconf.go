@@ -1,5 +1,5 @@
-// Package etcdconf reads etcd's own static configuration like etcd does, and writes it back
-// with the settings that the seeded member needs.
+// Package etcdconf reads etcd's static configuration in the same way as etcd, and writes it back with
+// the settings that the seeded member needs.
 //
 // etcd can be configured in two ways and never mixes them. With a configuration file
 // (--config-file, otherwise ETCD_CONFIG_FILE), only the file's keys count: etcd silently ignores

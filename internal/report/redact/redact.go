@@ -1,5 +1,5 @@
-// Package redact keeps secrets out of the program's output. It decides which flags, variables, URLs
-// and plugin parameters are secret, and removes their values from text.
+// Package redact keeps secrets out of etcdinit's output. It decides which flags, environment variables,
+// URLs and plugin parameters are secret, and removes their values from text.
 //
 // A password may be a common word such as "root", which cannot be replaced wherever it occurs. So
 // a secret is removed where it stands beside its name or in its URL, and elsewhere only if it is

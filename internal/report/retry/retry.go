@@ -1,4 +1,4 @@
-// Package retry repeats the rounds of a command that waits for a running cluster.
+// Package retry implements the retry loop for commands that wait for a running cluster.
 package retry
 
 import (

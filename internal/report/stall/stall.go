@@ -1,5 +1,5 @@
-// Package stall tells a transfer that is slow from one that has stopped. Every limit here is on the
-// time without progress, never on the total time.
+// Package stall distinguishes a slow transfer from one that has stopped. Its timeouts limit the time
+// without progress, never the total time.
 package stall
 
 import (

@@ -1,5 +1,5 @@
-// Package launch replaces the process of etcdinit exec by etcd. Program.Become does that after the agent
-// has prepared the member. Unchecked does it for an etcd that the agent cannot manage.
+// Package launch replaces the etcdinit exec process with etcd. Program.Become does this after the agent
+// has prepared the member. Unchecked does it for an etcd invocation that the agent cannot manage.
 package launch
 
 import (

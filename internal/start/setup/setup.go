@@ -1,6 +1,6 @@
-// Package setup has the defaults and the checks with which the settings of a start become an
-// agent.Config. The command line and the package etcdinit share it. It reads no flag and no variable,
-// but its errors name each setting by its flag.
+// Package setup applies defaults to the startup settings, validates them, and turns them into an
+// agent.Config. It is shared by the command line and package etcdinit. It does not read flags or
+// environment variables, but its errors refer to each setting by its flag.
 package setup
 
 import (

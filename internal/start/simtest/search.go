@@ -1,6 +1,6 @@
-// Package simtest is the search engine of the simulations. A simulation supplies a world and its
-// moves. The engine visits every interleaving or makes random walks, and shortens the trace that
-// breaks an invariant.
+// Package simtest implements the state-space search for the simulations. A simulation supplies a world
+// and its possible moves. The search explores every interleaving or performs random walks, and
+// minimizes any trace that violates an invariant.
 package simtest
 
 import (

@@ -1,4 +1,4 @@
-// Package volume checks --require-mark, which tells a volume that is not mounted from an empty disk.
+// Package volume implements --require-mark, which distinguishes an unmounted volume from an empty disk.
 package volume
 
 import (

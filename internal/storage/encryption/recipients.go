@@ -1,5 +1,6 @@
-// Package encryption encrypts and decrypts snapshots in the format of age, and reads the keys for
-// that. No message contains a part of a key. docs/design/backup.md has the format and its limits.
+// Package encryption encrypts and decrypts snapshots in the age format, and reads the required keys.
+// Its messages never contain any part of a key. See docs/design/backup.md for the format and its
+// limits.
 package encryption
 
 import (

@@ -1,6 +1,6 @@
-// Package snapshot opens the snapshot to restore, from a file, a web server or another member, or
-// chooses it in a directory or a bucket. It resumes downloads that break, unpacks age, gzip, zstd
-// and zip, and reports failures with their exit status. Package seed verifies the content.
+// Package snapshot opens the snapshot to restore from a file, a web server or another member, or
+// selects one from a directory or bucket. It resumes interrupted downloads, unpacks age, gzip, zstd and
+// zip files, and reports each failure with an exit status. Package seed verifies the content.
 package snapshot
 
 import (

@@ -1,5 +1,5 @@
-// Package snapstore stores snapshots in a directory or an S3 bucket. It owns their names and the rule
-// that says which of them may be deleted. It never looks into a snapshot. docs/design/backup.md
+// Package snapstore stores snapshots in a directory or an S3 bucket. It defines how they are named and
+// which of them may be deleted. It never inspects the content of a snapshot. docs/design/backup.md
 // describes the stored format.
 package snapstore
 

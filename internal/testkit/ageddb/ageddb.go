@@ -1,6 +1,6 @@
-// Package ageddb fills a database as months of use would. Small values of mixed sizes are updated at
-// random and compacted, which scatters the pages over the file. The package makes etcd's changes
-// directly with bbolt, because that is much faster than a server.
+// Package ageddb generates a database that resembles one after months of use. Small values of mixed
+// sizes are updated at random and compacted, which scatters the pages over the file. The package makes
+// the changes directly with bbolt, because that is much faster than running an etcd server.
 package ageddb
 
 import (

@@ -1,5 +1,6 @@
-// Package deadline has a context that times out when a test decides. With a real timer, the work before
-// the expected wait would have to fit into it too, and a slow machine would fail the test.
+// Package deadline provides a context that times out when the test tells it to. With a real timer, all
+// work before the expected wait would also have to finish within the timeout, and the test would fail
+// on a slow machine.
 package deadline
 
 import (

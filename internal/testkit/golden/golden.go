@@ -1,5 +1,5 @@
-// Package golden compares texts with generated files, and has the switch with which tests rewrite those.
-// A test that uses it must be listed in the Makefile's target generate.
+// Package golden compares text with generated files, and provides the switch that makes tests
+// regenerate them. A test that uses it must be listed in the Makefile's generate target.
 package golden
 
 import (

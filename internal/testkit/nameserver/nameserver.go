@@ -1,5 +1,5 @@
-// Package nameserver is the DNS server of the tests and of the demo: one zone on a port of
-// loopback, UDP and TCP. It can imitate the special behaviour and the faults of real servers.
+// Package nameserver implements the DNS server for the tests and the demo. It serves one zone over UDP
+// and TCP on a loopback port, and can imitate the quirks and faults of real servers.
 package nameserver
 
 import (

@@ -1,5 +1,5 @@
-// Package raftlog writes the write-ahead log with which a stock etcd begins, and reads a log
-// without changing it.
+// Package raftlog writes the initial write-ahead log that stock etcd would create, and reads existing
+// logs without modifying them.
 package raftlog
 
 import (

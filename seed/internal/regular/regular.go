@@ -1,5 +1,6 @@
-// Package regular opens the files of a data directory. It refuses anything but a regular file
-// before opening it, because opening a FIFO waits for a writer and a device may never end.
+// Package regular opens the files in a data directory. It rejects anything but a regular file before
+// opening it, because opening a FIFO blocks until there is a writer, and reading a device may never
+// reach EOF.
 package regular
 
 import (

@@ -1,8 +1,8 @@
 //go:build ignore
 
-// This program parses its arguments and variables with etcd's own code, and writes the effective
-// configuration as JSON to the file in $EFFECTIVE_OUT. It fails where etcd would exit while parsing.
-// With the single argument "flags", it prints the names of etcd's flags.
+// This program parses its arguments and environment variables with etcd's own code, and writes the
+// effective configuration as JSON to the file that $EFFECTIVE_OUT specifies. It fails wherever etcd
+// would exit while parsing. With the single argument "flags", it prints the names of etcd's flags.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command blocks prints the sh blocks of the page on its standard input, for shell scripts. Each block
-// is its name, a newline, its text and a NUL.
+// Command blocks reads a Markdown page from standard input and prints its sh blocks, for use by shell
+// scripts. Each block is printed as its name, a newline, its text and a NUL byte.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Command coredns is CoreDNS with just the plugins that a cluster's DNS needs, and one for a zone of the outside.
+// Command coredns is CoreDNS with just the plugins that cluster DNS needs, plus one that serves an
+// external zone.
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Command hyperkube is the Kubernetes control plane, the kubelet and kube-proxy
-// in one binary, so that the end-to-end tests link Kubernetes once.
-// It acts as the program that its own name, or else its first argument, says.
+// Command hyperkube is the Kubernetes control plane, the kubelet and kube-proxy in one binary, so that
+// the end-to-end tests link Kubernetes once. It selects the component to run from the name of the
+// binary, or else from its first argument.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command kubectl is Kubernetes' client. The tests start it thousands of times, so it must not
-// initialize the packages of hyperkube's servers.
+// Command kubectl is the Kubernetes command-line client. The tests start it thousands of times, so it
+// must not initialize the server packages that hyperkube links.
 package main
 
 import (
