@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
-// startWithCommand starts an embedded etcd with the command etcdinit. Further settings, such as
-// ETCDINIT_SIZE, come from the environment.
+// startWithCommand starts an embedded etcd using the etcdinit command. Additional settings come
+// from environment variables, such as ETCDINIT_SIZE.
 func startWithCommand(ctx context.Context, configFile, configOut string) (*embed.Etcd, error) {
 	run := func(args ...string) error {
 		cmd := exec.CommandContext(ctx, "etcdinit", args...)
@@ -30,13 +30,13 @@ func startWithCommand(ctx context.Context, configFile, configOut string) (*embed
 		return nil, err
 	}
 	if err := run("promote", "--wait", "--config-file", configFile); err != nil {
-		log.Print("etcdinit promote: ", err) // A learner stays a learner, and the next start tries again.
+		log.Print("etcdinit promote: ", err) // The member remains a learner until the next startup retries.
 	}
 	return server, nil
 }
 
-// A program that embeds etcd 3.5 or 3.6 runs the command. It imports nothing of etcdinit, so it keeps
-// its version of etcd.
+// A program that embeds etcd 3.5 or 3.6 can run the etcdinit command instead. Because it does not import
+// any etcdinit package, it keeps its etcd version.
 func Example_command() {
 	server, err := startWithCommand(context.Background(), "/etc/etcd/etcd.yaml", "/run/etcd/etcd.yaml")
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/etcdinit/etcdinit/discovery"
 )
 
-// inventory is our own source: names and addresses that the program already has.
+// inventory is a custom source that lists names and addresses that the program already knows.
 type inventory map[string]netip.Addr
 
-// Discover returns all members, or an error, never a part of them.
+// Discover returns either all members or an error, never a partial list.
 func (i inventory) Discover(context.Context) ([]discovery.Peer, error) {
 	var peers []discovery.Peer
 	for name, addr := range i {
@@ -20,8 +20,9 @@ func (i inventory) Discover(context.Context) ([]discovery.Peer, error) {
 	return peers, nil
 }
 
-// A program can have its own source. To boot a cluster from it, pass it to Init of the package
-// github.com/etcdinit/etcdinit, which takes these steps and then agrees with the other members.
+// This example implements a custom source. To bootstrap a cluster from it, pass it to Init in package
+// github.com/etcdinit/etcdinit, which performs these steps and then reaches agreement with the other
+// members.
 func ExampleProvider() {
 	source := inventory{"a": netip.MustParseAddr("192.0.2.10"), "b": netip.MustParseAddr("192.0.2.11")}
 	peers, err := discovery.Await(context.Background(), source, discovery.AwaitOptions{Size: 2})

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
 
-// peers is all that a plugin's author writes.
+// peers is the only function that a plugin author needs to write.
 func peers(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 	domain := req.Parameters["domain"]
 	if domain == "" {
@@ -19,7 +19,7 @@ func peers(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 	return []plugins.Peer{{Host: "etcd-a." + domain}, {Host: "etcd-b." + domain}}, nil
 }
 
-// TestMain: if the example calls this test binary as a plugin, it is one.
+// TestMain makes this test binary act as a plugin when the example runs it as one.
 func TestMain(m *testing.M) {
 	if os.Getenv("EXAMPLE") == "plugin" {
 		plugins.Main(peers)
@@ -27,8 +27,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A plugin's main function is one call, plugins.Main(peers). Here the result is checked
-// against the contract.
+// A plugin's main function consists of a single call, plugins.Main(peers). This example checks the
+// resulting plugin against the contract.
 func ExampleMain() {
 	program, err := os.Executable()
 	if err != nil {

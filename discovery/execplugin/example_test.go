@@ -19,7 +19,7 @@ func ExampleNew() {
 		return
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	// A plugin answers two questions: what it is, and which peers there are.
+	// A plugin handles two requests: info describes the plugin, and discover lists the peers.
 	plugin := `#!/bin/sh
 case $(cat) in
 *'"verb":"info"'*) echo '{"version":1,"info":{"name":"members","version":"1.0","contractVersions":[1]}}' ;;

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/plugins/plugintest"
 )
 
-// This example is only compiled, because Run refuses a plugin in a checkout of another user.
+// This example is compiled but not run, because Run rejects the plugin if another user owns the checkout.
 func ExampleRun() {
 	f, err := os.CreateTemp("", "members")
 	if err == nil {
