@@ -28,7 +28,8 @@ resources: {{- toYaml $root.Values.etcdinit.resources | nindent 2 }}
 A pod in which etcdinit is a client of the cluster: (dict "root" ROOT "name" NAME "args" LIST).
 With "early", it starts even if its Secrets do not exist yet.
 It connects to the members by name, because the clients' Service has no endpoints without a quorum.
-Only the CronJobs use the service account, which may not exist yet when a hook runs.
+Only the CronJobs use the service account, which may not exist yet when a hook runs. They always name an account,
+even the default one, so that a rollback replaces the name of an account that it deletes.
 */ -}}
 {{- define "etcd.clientPod" -}}
 {{- $root := .root -}}
