@@ -9,3 +9,7 @@ const (
 	RemovalNote   = ".etcdinit-removal.json"
 	OldDataPrefix = "etcdinit-before-rebirth-" // The old cluster's ID follows.
 )
+
+// PluginDirPrefix begins the name of a plugin's temporary working directory, which is in the data directory if
+// TMPDIR points there.
+const PluginDirPrefix = "etcdinit-plugin-"
