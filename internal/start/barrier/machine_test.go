@@ -167,6 +167,15 @@ func TestOtherToken(t *testing.T) {
 	}
 }
 
+// TestOtherTokenOfFirstMember is TestOtherToken for the first member of the plan.
+func TestOtherTokenOfFirstMember(t *testing.T) {
+	s := start(Waiting)
+	s.Plan.SelfID = "b1"
+	a := withMember(withDigest(agentAt("a1", "n", Waiting), "x"), "f9")
+	a.Answer.Members = []Member{{ID: "f9", Name: "a", PeerURLs: s.Plan.Members[0].PeerURLs}}
+	assert.Equal(t, OtherPlan, NewMachine(s).Observe(round(a), 0).View().Peers[0].Status)
+}
+
 // TestSelf: what answers at this member's own URL.
 func TestSelf(t *testing.T) {
 	for _, tt := range []struct {
@@ -446,6 +455,74 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
+// TestAnswerWithOddSnapshotName checks that a snapshot's name cannot make peers reject the whole answer.
+func TestAnswerWithOddSnapshotName(t *testing.T) {
+	for name, restore := range map[string]Restore{
+		"the snapshot":       {Snapshot: "new\nline.db"},
+		"this node's choice": {OwnChoice: strings.Repeat("x", maxText+1)},
+	} {
+		s := start(Waiting)
+		s.Restore = restore
+		a := NewMachine(s).Answer()
+		assert.NoError(t, a.check(), name)
+	}
+}
+
+// TestStepsEqualARestart checks that a run which has made the steps answers like one that found their result on disk.
+func TestStepsEqualARestart(t *testing.T) {
+	prepared := NewMachine(start(Waiting)).Prepare(diskA)
+	assert.Equal(t, NewMachine(start(Prepared)).Answer(), prepared.Answer())
+	committed := prepared.Commit(allThree())
+	assert.Equal(t, NewMachine(start(Committed)).Answer(), committed.Answer())
+	assert.Equal(t, NewMachine(start(Released)).Answer(), committed.Release().Answer())
+}
+
+// TestReplan checks that nothing from the old plan counts for the new one.
+func TestReplan(t *testing.T) {
+	r := round(agentAt("b1", "nb", Prepared), agentAt("c2", "nc", Prepared))
+	r.Self = agentAt("a1", "other", Prepared)
+	s := start(Prepared)
+	s.Plan.Digest = "e"
+	m := NewMachine(start(Prepared)).Observe(r, 0).Replan(s.Plan)
+	assert.Equal(t, NewMachine(s).View(), m.View())
+	assert.Equal(t, "e", m.Answer().Digest)
+
+	// These are the disks of the old proposal, which was never made for this plan.
+	etcd := etcdAt("b1", formatID(allThree().ClusterID("e")))
+	assert.False(t, m.Observe(round(etcd), 0).View().Peers[0].OnPendingSeed)
+}
+
+// TestMustProbeSelf checks when a round may skip the member's own URL without missing a copy of this disk.
+func TestMustProbeSelf(t *testing.T) {
+	me := agentAt("a1", "me", Committed)
+	agent := agentAt("b1", "nb", Committed)
+	for _, tt := range []struct {
+		name       string
+		state      State
+		self, peer ProbeResult
+		want       bool
+	}{
+		{"this run has answered", Committed, me, agent, false},
+		{"the answer was not awaited", Committed, ProbeResult{Cause: CauseNotAwaited}, agent, false},
+		{"another run has answered", Committed, agentAt("a1", "other", Committed), agent, true},
+		{"after the release", Released, me, agent, true},
+		{"an etcd runs", Committed, me, etcdAt("b1", mine()), true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := NewMachine(start(tt.state)).Observe(Round{Self: tt.self, Peers: []ProbeResult{tt.peer}}, 0)
+			assert.Equal(t, tt.want, m.MustProbeSelf())
+		})
+	}
+}
+
+// TestRoundExtension checks that a slow peer's extra time is reported, so that its round does not count as stale.
+func TestRoundExtension(t *testing.T) {
+	slow := agentAt("b1", "nb", Waiting)
+	slow.extension = time.Second
+	v := NewMachine(start(Waiting)).Observe(round(slow, unreachable("c2")), 0).View()
+	assert.Equal(t, time.Second, v.RoundExtension)
+}
+
 // TestLeftOut: --without names it.
 func TestLeftOut(t *testing.T) {
 	s := start(Waiting)
@@ -463,6 +540,8 @@ func TestFormat1Seed(t *testing.T) {
 	if v := m.View(); v.Peers[0].Status != ListsMeAsUnstarted || v.Peers[1].CommittedToMyRoster || v.ClusterID != "c1" {
 		t.Errorf("got %+v; want cluster c1, the first peer Unstarted, and the second not committed", v)
 	}
+	assert.False(t, m.Observe(round(etcdAt("b1", "c1", s.Plan.Members...)), 0).View().Peers[0].StableList,
+		"a list without started members may be from a log replay")
 }
 
 // TestMachineIsAValue: no method changes its receiver.

@@ -1,6 +1,10 @@
 package decision
 
 import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 )
@@ -30,6 +34,7 @@ func runningReports() []namedRunning {
 		{"a dead learner, and a refused change", Running{Polled: true, BlockedByDeadLearner: true, Retryable: true}},
 		{"a dead learner blocks a replacement", Running{Polled: true, BlockedByDeadLearner: true, OwnEntry: StartedVoter}},
 		{"discovery lacks members", Running{Polled: true, UnknownMembers: true}},
+		{"discovery has caught up", Running{Polled: true, UnknownMembersAreNew: true}},
 		{"discovery lacks members that are new", Running{Polled: true, UnknownMembers: true, UnknownMembersAreNew: true}},
 		{
 			"the learner ran here and was killed",
@@ -243,4 +248,47 @@ func (e *expectation) joining() (Step, exit.Status, Rule) {
 		return StepGiveUp, 40, RuleConnectTimedOut
 	}
 	return e.wait(34, RuleJoinWait)
+}
+
+// TestEveryReportOfARunningCluster compares the table with the specification for each report, which the
+// sample of TestDecideProduct may miss.
+func TestEveryReportOfARunningCluster(t *testing.T) {
+	for _, report := range runningReports() {
+		for _, policy := range []IfRunning{"", Join, Replace} {
+			for _, disk := range []Disk{DiskEmpty, DiskJoining} {
+				in := besideCluster(disk, policy, report.Running)
+				got := Decide(in)
+				step, status, rule := expected(&in)
+				got.Peers = nil
+				assert.Equal(t, Outcome{Step: step, Status: status, Rule: rule}, got, "%s; %s; --if-running=%s", report.name, disk, policy)
+			}
+		}
+	}
+}
+
+func besideCluster(disk Disk, policy IfRunning, r Running) Input {
+	return Input{
+		Disk: disk, Discovered: DiscoveredSelf, MemberCount: 3, PeersAsked: true, Policy: Policy{IfRunning: policy}, Running: r,
+		View: barrier.View{Plan: abc(), Peers: []barrier.PeerView{{Status: barrier.OtherCluster}}},
+	}
+}
+
+// TestLeadsToChange compares the forecast with the table. Credentials and free space must be checked before
+// each change of the member list, and must not hide the reason for a refusal.
+func TestLeadsToChange(t *testing.T) {
+	for _, report := range runningReports() {
+		for _, policy := range []IfRunning{Refuse, Join, Replace} {
+			afterWaiting := report.Running
+			afterWaiting.Polled = true
+			afterWaiting.Retryable = false
+			afterWaiting.BehindSnapshot = false
+			afterWaiting.BlockedByDeadLearner = false
+			afterWaiting.OthersLost = 0
+			afterWaiting.OthersHealthy = true
+			afterWaiting.GraceElapsed = true
+			afterWaiting.LearnerAddedByHand = true // Otherwise a node with --if-running=refuse does not poll.
+			changes := Decide(besideCluster(DiskEmpty, policy, afterWaiting)).Step == StepAddLearner
+			assert.Equal(t, changes, report.LeadsToChange(policy), "%s; --if-running=%s", report.name, policy)
+		}
+	}
 }

@@ -44,6 +44,17 @@ func TestAddedByHand(t *testing.T) {
 		p.Member.PeerURLs = append(hostURLs(host), p.Member.PeerURLs...)
 		return p
 	}
+	addedAgain := func(p barrier.PeerView) barrier.PeerView {
+		p.LastProbe.Members[0].ID = "a2"
+		return p
+	}
+	onPendingSeed := func(p barrier.PeerView) barrier.PeerView {
+		p.OnPendingSeed = true
+		return p
+	}
+	down := func(host string) barrier.PeerView {
+		return barrier.PeerView{Member: barrier.Member{PeerURLs: hostURLs(host)}}
+	}
 	const joins, waits = RuleAddedByHand, RuleAddedByHandWait
 	const three, four, twoAdded, founders = "a? b c", "a? b c d", "a? b c d e?", "a? b? c? d? e?"
 	for _, tt := range []struct {
@@ -76,6 +87,14 @@ func TestAddedByHand(t *testing.T) {
 		{"a stock bootstrap, one has seen a start", stock(applied("b", founders), applied("c", "a? b? c d e")), waits, waits},
 		{"a late founder, one is down", stock(applied("b", three)), waits, waits},
 		{"a bootstrap by etcdinit", peers{applied("b", founders)}, waits, waits},
+		{"two etcds list it under different IDs", peers{leader("b", three), addedAgain(applied("c", three))}, waits, waits},
+		{"a shorter list does not lower the quorum", peers{leader("b", "a? b"), applied("c", twoAdded)}, waits, waits},
+		{"the same in the other order", peers{applied("c", twoAdded), leader("b", "a? b")}, waits, waits},
+		{"an etcd on a pending seed does not confirm", peers{leader("b", three), onPendingSeed(applied("c", three))}, waits, waits},
+		{"an etcd on a pending seed does not contradict", peers{leader("b", "a? b"), onPendingSeed(applied("c", "a b c"))}, joins, joins},
+		{"only an etcd on a pending seed lists it", peers{onPendingSeed(leader("b", "a? b"))}, RuleWaitForPeers, RuleWaitForPeers},
+		{"an unreachable entry with the voter's URL comes first", peers{down("b"), leader("b", "a? b")}, joins, joins},
+		{"an unreachable entry with the voter's URL comes last", peers{leader("b", "a? b"), down("b")}, joins, joins},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := Input{
@@ -87,4 +106,93 @@ func TestAddedByHand(t *testing.T) {
 			assert.Equal(t, tt.afterASecond, Decide(in).Rule)
 		})
 	}
+}
+
+// TestMissingVoters checks which voters a refusal names, and that it can say what answered at their URLs.
+func TestMissingVoters(t *testing.T) {
+	b := runningEtcd("a? b c d e+")
+	c := barrier.PeerView{Member: barrier.Member{PeerURLs: hostURLs("c")}}
+	got := ConfirmNeverStarted(&barrier.View{Plan: abc(), Peers: []barrier.PeerView{b, c}})
+	members := b.LastProbe.Members
+	assert.Equal(t, []MissingVoter{{Member: members[2], Peer: &c}, {Member: members[3]}}, got.Missing)
+}
+
+// runningEtcd returns the peer b as a leader that has applied its log, and lists these members.
+func runningEtcd(list string) barrier.PeerView {
+	return barrier.PeerView{
+		Member: barrier.Member{PeerURLs: hostURLs("b")}, Status: barrier.OtherCluster,
+		LastProbe: barrier.ProbeResult{Kind: barrier.Etcd, Members: listOf(list), Log: barrier.LogApplied, Leader: true},
+	}
+}
+
+// TestStockBootstrapIgnoresRestore decides for an empty node a that must restore a snapshot.
+func TestStockBootstrapIgnoresRestore(t *testing.T) {
+	// A real etcd has given itself this cluster ID for the member IDs below; see TestIDs in package seed.
+	const stockID = "64d937c925e41b58"
+	for _, tt := range []struct {
+		name, cluster, listedName string
+		want                      Rule
+	}{
+		{"a founder of a stock cluster", stockID, "a", RuleStockBootstrap},
+		{"a founder of another cluster", "c9", "a", RuleAddedByHand},
+		{"a member that was added later", stockID, "", RuleAddedByHand},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			b := runningEtcd("a? b? c?")
+			b.LastProbe.ClusterID = tt.cluster
+			for i, id := range []string{"80af5d65a6e2f603", "4036b1db24775ea0", "2737ecedbf2a9065"} {
+				b.LastProbe.Members[i].ID = id
+			}
+			b.LastProbe.Members[0].Name = tt.listedName
+			c := b
+			c.Member.PeerURLs = hostURLs("c")
+			in := Input{
+				Disk: DiskEmpty, MemberCount: 3, PeersAsked: true, Policy: Policy{FromInitialCluster: true, CustomBootstrap: true},
+				View: barrier.View{Plan: abc(), Peers: []barrier.PeerView{b, c}},
+			}
+			assert.Equal(t, tt.want, Decide(in).Rule)
+		})
+	}
+}
+
+// TestListedInRunningCluster decides for the empty node a, which has a discovery source and no --if-running.
+func TestListedInRunningCluster(t *testing.T) {
+	named := func(p barrier.PeerView) barrier.PeerView {
+		p.LastProbe.Members[0].Name = "a"
+		return p
+	}
+	pending := runningEtcd("a?+ b")
+	pending.OnPendingSeed = true
+	type peers = []barrier.PeerView
+	for _, tt := range []struct {
+		name  string
+		peers peers
+		want  Rule
+	}{
+		{"added as a learner", peers{runningEtcd("a?+ b")}, RulePollCluster},
+		{"added as a learner while a voter has not started", peers{runningEtcd("a?+ b c?")}, RulePollCluster},
+		{"another node was added as a learner", peers{runningEtcd("b c?+")}, RuleClusterRuns},
+		{"a learner that has started", peers{runningEtcd("a+ b")}, RuleClusterRuns},
+		{"a learner that has a name", peers{named(runningEtcd("a?+ b"))}, RuleClusterRuns},
+		{"a learner only in the list of a pending seed", peers{pending, runningEtcd("b")}, RuleClusterRuns},
+		{"added as the second voter", peers{runningEtcd("a? b")}, RuleQuorumNeedsAddedVoter},
+		{"added as the second voter beside a learner", peers{runningEtcd("a? b c+")}, RuleQuorumNeedsAddedVoter},
+		{"added as the third voter", peers{runningEtcd("a? b c")}, RuleClusterRuns},
+		{"added as a voter, and no voter has started", peers{runningEtcd("a? b?")}, RuleClusterRuns},
+		{"a founder that has not started", peers{named(runningEtcd("a? b"))}, RuleClusterRuns},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			in := Input{Disk: DiskEmpty, MemberCount: 3, PeersAsked: true, View: barrier.View{Plan: abc(), Peers: tt.peers}}
+			assert.Equal(t, tt.want, Decide(in).Rule)
+		})
+	}
+}
+
+// TestLearnerWaitsForQuorum checks that a learner is not refused as the voter that a quorum lacks.
+func TestLearnerWaitsForQuorum(t *testing.T) {
+	in := Input{
+		Disk: DiskEmpty, MemberCount: 3, PeersAsked: true, Running: Running{Polled: true, Retryable: true},
+		View: barrier.View{Plan: abc(), Peers: []barrier.PeerView{runningEtcd("a?+ b c?")}},
+	}
+	assert.Equal(t, RuleRetryable, Decide(in).Rule)
 }
