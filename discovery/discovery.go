@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -119,7 +120,7 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	bad := func(format string, args ...any) (Provider, error) {
 		return nil, &Error{
 			Kind:    Config,
-			Msg:     fmt.Sprintf("invalid discovery source %q", shown(source)),
+			Msg:     fmt.Sprintf("invalid discovery source %q", hosturl.Excerpt(source)),
 			Details: []string{fmt.Sprintf(format, args...)},
 		}
 	}
@@ -129,15 +130,15 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 		example := "srv://example.org"
 		switch {
 		case strings.HasPrefix(source, "/"):
-			example = "file://" + shown(source)
+			example = "file://" + hosturl.Excerpt(source)
 		case source != "":
-			example = "srv://" + shown(source)
+			example = "srv://" + hosturl.Excerpt(source)
 		}
 		return bad("no scheme, want a URL such as %s; known schemes: %s", example, known)
 	}
 	factory, ok := r[strings.ToLower(scheme)]
 	if !ok {
-		return bad("unknown scheme %q; known schemes: %s", scheme, known)
+		return bad("unknown scheme %q; known schemes: %s", hosturl.Excerpt(scheme), known)
 	}
 	u, err := url.Parse(source)
 	if err != nil && strings.Contains(source, "@") { // source and err may show a part of a password
@@ -147,7 +148,7 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 		}
 	}
 	if err != nil {
-		return bad("%v", hosturl.Cause(err))
+		return bad("%s", openProblem(source, hosturl.Cause(err)))
 	}
 	if strings.Contains(source, "#") {
 		return bad("'#' starts a fragment, and no source has one; write %%23")
@@ -168,21 +169,19 @@ func (r Registry) Open(source string, env Env) (Provider, error) {
 	if _, ok := errors.AsType[*Error](err); ok {
 		return nil, err
 	}
-	return bad("%v", err)
+	return bad("%s", openProblem(source, err))
 }
 
-// shown formats a source for a message, without its user and query, which may contain secrets.
-func shown(source string) string {
-	s, _, cut := strings.Cut(source, "?")
-	if at := strings.LastIndex(s, "@"); at >= 0 {
-		if i := strings.Index(s, "//"); i >= 0 && i < at {
-			s = s[:i+2] + "…" + s[at:]
-		}
+// openProblem describes an error of url.Parse or of a factory. It replaces the messages that could
+// quote part of a parameter's value.
+func openProblem(source string, err error) string {
+	if regexp.MustCompile(`^[^:]*://[^/?]*=`).MatchString(source) {
+		return "the host contains '='; parameters must follow a '?'"
 	}
-	if cut {
-		s += "?…"
+	if _, ok := errors.AsType[url.EscapeError](err); ok {
+		return "invalid URL escape; write %25 for '%'"
 	}
-	return s
+	return err.Error()
 }
 
 // Kind classifies an [Error], so that the caller can decide how to handle it.

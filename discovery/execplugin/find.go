@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/etcdinit/etcdinit/discovery"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
 	"github.com/etcdinit/etcdinit/internal/pluginexec"
 	"github.com/etcdinit/etcdinit/plugins"
@@ -31,7 +32,7 @@ func Find(dirs []string, name string) (string, error) {
 	if !plugins.ValidName(name) {
 		return "", &discovery.Error{
 			Kind:  discovery.Config,
-			Msg:   fmt.Sprintf("%q is no plugin name", name),
+			Msg:   fmt.Sprintf("%q is no plugin name", hosturl.ExcerptName(name)),
 			Hints: []string{"a name has 1 to 64 of a-z, 0-9, '.', '_', '-', the first a letter or a digit; never a path"},
 		}
 	}

@@ -155,7 +155,7 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url.String(), http.NoBody)
 	if err != nil {
-		return nil, p.error(discovery.Config, "%v", err)
+		return nil, p.error(discovery.Config, "%v", hosturl.Cause(err))
 	}
 	req.Header.Set("Accept", "application/json, application/yaml;q=0.9, text/plain;q=0.5")
 	req.Header.Set("User-Agent", "etcdinit")
@@ -315,16 +315,17 @@ func readOptions(query string) (o options, rest string, err error) {
 		key, raw, _ := strings.Cut(part, "=")
 		value, err := url.QueryUnescape(raw)
 		if err != nil {
-			return o, "", fmt.Errorf("option %s: %w", key, err)
+			return o, "", fmt.Errorf("option %s: %w", hosturl.ExcerptName(key), err)
 		}
 		field := map[string]*string{optCA: &o.ca, optToken: &o.token, optCert: &o.cert, optKey: &o.key}[key]
 		switch {
 		case field == nil:
-			return o, "", fmt.Errorf("option %s: unknown; known are %s, %s, %s, %s", key, optCA, optToken, optCert, optKey)
+			return o, "", fmt.Errorf("option %s: unknown; known are %s, %s, %s, %s",
+				hosturl.ExcerptName(key), optCA, optToken, optCert, optKey)
 		case *field != "":
 			return o, "", fmt.Errorf("option %s is given twice", key)
-		case !filepath.IsAbs(value):
-			return o, "", fmt.Errorf("option %s: %q is not an absolute path", key, value)
+		case !filepath.IsAbs(value): // The value may be the token or the key itself.
+			return o, "", fmt.Errorf("option %s: the value is not an absolute path", key)
 		}
 		*field = value
 	}

@@ -34,14 +34,14 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	}
 	for key := range values {
 		if key != "peer" {
-			return nil, fmt.Errorf("unknown option %q; known is peer", key)
+			return nil, fmt.Errorf("unknown option %q; known is peer", hosturl.ExcerptName(key))
 		}
 	}
 	p := &provider{dns: resolve.New(env, resolve.Options{})}
-	for _, text := range values["peer"] {
+	for i, text := range values["peer"] {
 		peer, err := parse(text)
 		if err != nil {
-			return nil, fmt.Errorf("peer %q: %w", text, err)
+			return nil, fmt.Errorf("peer %d: %w", i+1, err)
 		}
 		p.peers = append(p.peers, peer)
 	}
@@ -71,7 +71,7 @@ func parse(text string) (discovery.Peer, error) {
 	for raw := range strings.SplitSeq(urls, ",") {
 		u, err := hosturl.Parse(raw)
 		if err != nil {
-			return p, fmt.Errorf("URL %q: %w", raw, err)
+			return p, fmt.Errorf("URL %q: %w", hosturl.Excerpt(raw), err)
 		}
 		if p.Host == "" {
 			p.Host, p.Port = u.Host, u.Port

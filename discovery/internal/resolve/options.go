@@ -50,10 +50,10 @@ func ReadOptions(query string, own map[string]func(value string) error) (Options
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		list := values[key]
 		if len(list) > 1 && key != "server" {
-			return o, fmt.Errorf("option %s is given %d times", key, len(list))
+			return o, fmt.Errorf("option %s is given %d times", hosturl.ExcerptName(key), len(list))
 		}
 		if err := o.read(key, list, own); err != nil {
-			return o, fmt.Errorf("option %s: %w", key, err)
+			return o, fmt.Errorf("option %s: %w", hosturl.ExcerptName(key), err)
 		}
 	}
 	return o, nil

@@ -61,7 +61,7 @@ func (a Arg) Secret() bool { return len(a.secrets()) > 0 }
 func (a Arg) secrets() []secret {
 	list := secretsOf(a.Flag, a.Value)
 	if key, value, ok := strings.Cut(a.Value, "="); ok && !strings.ContainsAny(key, ":/?") { // a plugin's parameter, or env's
-		list = append(list, secretsOf(key, value)...)
+		list = slices.Concat(list, secretsOf(key, value), envSecrets(a.Value))
 	}
 	return list
 }
@@ -72,6 +72,9 @@ type secret struct{ before, value, after string }
 // secretsOf returns the secrets in the value of a flag, variable or parameter.
 func secretsOf(name, value string) []secret {
 	list := append(urlSecrets(value), ageSecrets(value)...)
+	if strings.HasSuffix(normal(name), "discovery") {
+		list = append(list, sourceSecrets(strings.Trim(value, `"'`))...)
+	}
 	var user string // with its colon
 	switch bare := strings.Trim(value, `"'`); {
 	case bare == "":
@@ -129,7 +132,7 @@ func secretName(name string) bool {
 // urlSecrets returns the secrets of the URLs in a value. The URLs need not be valid.
 func urlSecrets(value string) []secret {
 	value = strings.Trim(value, `"'`)
-	if strings.HasPrefix(value, "exec:") {
+	if strings.HasPrefix(strings.ToLower(value), "exec:") {
 		_, query, _ := strings.Cut(value, "?")
 		return parameterSecrets(query)
 	}
@@ -154,6 +157,29 @@ func urlSecrets(value string) []secret {
 		}
 	}
 	return list
+}
+
+// sourceSecrets returns the secret parameters of a discovery source, even if its scheme or a
+// separator is mistyped.
+func sourceSecrets(source string) []secret {
+	query := strings.NewReplacer("?", "&", ";", "&", "#", "&", " ", "&").Replace(source)
+	list := parameterSecrets(query)
+	if strings.Contains(strings.SplitAfter(source, "?")[0], "://") { // In a web URL, env is the server's parameter.
+		return list
+	}
+	for pair := range strings.SplitSeq(query, "&") {
+		list = append(list, envSecrets(pair)...)
+	}
+	return list
+}
+
+// envSecrets returns the value of a plugin's env= parameter, unless it is only a variable's name.
+func envSecrets(pair string) []secret {
+	value, isEnv := strings.CutPrefix(pair, "env=")
+	if !isEnv || regexp.MustCompile(`^([A-Za-z_]\w*)?$`).MatchString(value) {
+		return nil
+	}
+	return []secret{{before: "env=", value: value}}
 }
 
 // userinfoSecrets returns the password of a URL without its scheme, or a token in the user's place.

@@ -31,6 +31,13 @@ func TestText(t *testing.T) {
 		{"public parameter", "--discovery=https://h/?cluster=etcd-prod-1", "", "etcd-prod-1-0", same},
 		{"plugin source", "--discovery=exec:a?key=/k&api-key=a%21bcdefg1", "", "key=/k a!bcdefg1", "key=/k xxxxx"},
 		{"plugin argument", "plugins call a token=t token-file=/f", "", "token=t token-file=/f", "token=xxxxx token-file=/f"},
+		{"env with a value", "--discovery=exec:a?env=KEY=v&env=PATH", "", "exec:a?env=KEY=v&env=PATH", "exec:a?env=xxxxx&env=PATH"},
+		{"env argument with a value", "plugins call a env=KEY=v", "", "a env=KEY=v", "a env=xxxxx"},
+		{"env of a web server", "--discovery=https://h/?env=prod-eu-1", "", "prod-eu-1", same},
+		{"upper-case scheme", "--discovery=EXEC:a?token=t", "", "EXEC:a?token=t", "EXEC:a?token=xxxxx"},
+		{"mistyped scheme", "--discovery=exce:a?token=t", "", "exce:a?token=t", "exce:a?token=xxxxx"},
+		{"mistyped separator", "--discovery=https://h/p&token=t", "", "https://h/p&token=t", "https://h/p&token=xxxxx"},
+		{"spaces as separators", "", "ETCDINIT_DISCOVERY=exec:a?b=c token=t", "b=c token=t", "b=c token=xxxxx"},
 		{"cluster token", "--initial-cluster-token=cluster-1234", "ETCD_AUTH_TOKEN=jwt,ttl=10m", "cluster-1234 jwt,ttl=10m", same},
 	}
 	for _, tt := range tests {
