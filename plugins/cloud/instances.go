@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// instances converts a provider's answer to one sorted entry for each instance.
+// instances converts a provider's result to a sorted list with one entry per instance.
 //
-// The provider mdns adds a port to each address; for the others the port is 0. The providers
-// azure, os and vsphere list every address of an instance, so network, if it is valid, selects
-// the addresses that count.
+// The mdns provider includes a port in each address; for other providers the port is 0. The azure,
+// os and vsphere providers return every address of an instance, so addresses outside network are
+// dropped if network is valid.
 func instances(answer []string, network netip.Prefix) ([]netip.AddrPort, error) {
 	var found []netip.AddrPort
 	for _, text := range answer {

@@ -1,5 +1,7 @@
-// Command hosts is an etcdinit plugin that discovers peers from a hosts file. It is an example for
-// plugin authors. See plugins/README.md for the contract.
+// Command hosts is an etcdinit discovery plugin that reads the members from a hosts file.
+//
+// To use it as a starting point for your own plugin, edit the name, description and parameters in
+// main, and replace the lookup in discover. plugins/README.md describes the plugin contract.
 package main
 
 import (
@@ -15,7 +17,7 @@ import (
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
-// maxFileSize leaves room for hosts files that are also used as block lists.
+// maxFileSize is large enough for a hosts file that also serves as a block list.
 const maxFileSize = 16 << 20
 
 func main() {
@@ -30,8 +32,8 @@ func main() {
 	}.Main(discover)
 }
 
-// discover returns the first matching name of each line as one peer. If a name is on several
-// lines, it has all their addresses.
+// discover returns one peer for the first matching name on each line. If a name appears on several
+// lines, its peer gets the addresses of all of them.
 func discover(_ context.Context, req plugins.Request) ([]plugins.Peer, error) {
 	file := cmp.Or(req.Parameters["file"], "/etc/hosts")
 	match := cmp.Or(req.Parameters["match"], "etcd-*")

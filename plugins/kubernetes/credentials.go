@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 )
 
-// maxFileSize limits a file of the service account. The largest one is a bundle of CAs.
+// maxFileSize is the size limit for a ServiceAccount file. The largest such file is the CA bundle.
 const maxFileSize = 4 << 20
 
-// readCredential reads one file of the service account, and refuses it if it is too large.
+// readCredential returns the contents of a ServiceAccount file, or an error if it exceeds maxFileSize.
 func readCredential(dir, name string) ([]byte, error) {
 	f, err := os.Open(filepath.Join(dir, name))
 	if err != nil {

@@ -1,5 +1,6 @@
-# A component for deploy/kubernetes: the peers come from the API server, not from DNS. Only the
-# init container gets the token. Its image must hold the plugin (README.md).
+# A component for deploy/kubernetes that discovers the members through the API server instead of DNS.
+# Only etcdinit's init container mounts the token. Its image must contain the plugin; see README.md.
+# If your Service is not named etcd, or your cluster domain is not cluster.local, edit --discovery below.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,5 +1,5 @@
-# The least that exec:kubernetes needs: list the EndpointSlices of its own
-# namespace. The API server cannot narrow a list to one Service.
+# The only permission that exec:kubernetes needs: to list the EndpointSlices in its namespace.
+# RBAC cannot restrict that list to one Service. This file needs no changes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
