@@ -7,7 +7,7 @@
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted promotion provisioning forms production drill addresses retries packages
+#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted promotion provisioning plugin forms production drill addresses retries packages
 #   ETCDINIT_E2E_DEBIAN          the Debian release of the machines: 12 or 13 (the default)
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root-RELEASE.tar), and that of provisioning.sh beside it
 #
@@ -59,6 +59,8 @@ ran=$dir/ran
 . e2e/systemd/removal.sh
 # shellcheck source=e2e/systemd/provisioning.sh
 . e2e/systemd/provisioning.sh
+# shellcheck source=e2e/systemd/plugin.sh
+. e2e/systemd/plugin.sh
 
 # The manual's block that checks the cluster, and how etcdctl reaches a machine's own etcd.
 health=health etcdctl=(etcdctl --endpoints=http://localhost:2379)
@@ -592,7 +594,7 @@ wanted() {
 build $packages older
 ! wanted forms packages || build $manual release
 lab_download etcd-server etcd-client prometheus-node-exporter less
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 47 {61..75} {80..86}
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 47 {61..75} {80..86} {91..93}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
@@ -600,6 +602,7 @@ if wanted own-debian; then own_debian; fi
 if wanted restricted; then restricted_units; fi
 if wanted promotion; then promotion; fi
 if wanted provisioning; then provisioning; fi
+if wanted plugin; then plugin_units; fi
 current_machines
 if wanted forms; then
 	alone
