@@ -1,0 +1,85 @@
+package pagetest
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Snapshot is the value that WantGrepMatch substitutes for $SNAPSHOT in a pattern.
+const Snapshot = "/backup/good.db"
+
+// Grep is a grep command with a quoted pattern in the manual or in an alert.
+type Grep struct {
+	File    string
+	Line    string
+	Options string
+	Pattern string
+}
+
+// Greps returns the grep commands in the Markdown pages and alert rules under docs and deploy.
+func Greps(tb testing.TB) []Grep {
+	tb.Helper()
+	command := regexp.MustCompile(`\bgrep((?: -\w+| \d+)*) (?:'([^']+)'|"([^"]+)")`)
+	root := os.DirFS(moduleRoot(tb))
+	var greps []Grep
+	visit := func(name string, _ fs.DirEntry, err error) error {
+		isPage := path.Ext(name) == ".md" || strings.HasSuffix(name, ".rules.yaml")
+		if err != nil || !isPage || strings.Contains(name, "/testdata/") {
+			return err
+		}
+		text, err := fs.ReadFile(root, name)
+		for line := range strings.Lines(string(text)) {
+			for _, match := range command.FindAllStringSubmatch(line, -1) {
+				greps = append(greps, Grep{File: name, Line: line, Options: match[1], Pattern: match[2] + match[3]})
+			}
+		}
+		return err
+	}
+	require.NoError(tb, fs.WalkDir(root, "docs", visit))
+	require.NoError(tb, fs.WalkDir(root, "deploy", visit))
+	return greps
+}
+
+// WantGrepMatch fails the test unless the manual or an alert greps for pattern, and pattern matches message.
+// Users copy these commands into their runbooks, so if a message no longer matches, restore its wording.
+func WantGrepMatch(tb testing.TB, pattern, message string) {
+	tb.Helper()
+	found := false
+	for _, grep := range Greps(tb) {
+		if grep.Pattern != pattern {
+			continue
+		}
+		found = true
+		expression := strings.ReplaceAll(pattern, "$SNAPSHOT", Snapshot)
+		switch {
+		case strings.Contains(grep.Options, "F"):
+			expression = regexp.QuoteMeta(expression)
+		case !strings.Contains(grep.Options, "E"): // These characters are literal in a basic regular expression.
+			expression = regexp.MustCompile(`[|()+?{}]`).ReplaceAllString(expression, `\$0`)
+		}
+		assert.Regexp(tb, expression, message, "%s greps for this message", grep.File)
+	}
+	assert.True(tb, found, "no page or alert greps for %q", pattern)
+}
+
+// moduleRoot returns the nearest directory at or above the working directory that contains go.mod.
+func moduleRoot(tb testing.TB) string {
+	tb.Helper()
+	dir, err := os.Getwd()
+	require.NoError(tb, err)
+	for {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+		require.NotEqual(tb, filepath.Dir(dir), dir, "the test is not running in a Go module")
+		dir = filepath.Dir(dir)
+	}
+}
