@@ -15,7 +15,7 @@ import (
 func (a *app) authCommand() command {
 	return command{
 		name:        "auth",
-		usage:       "turn on etcd's authentication",
+		usage:       "enable etcd authentication",
 		heading:     headingDaily,
 		subcommands: []command{a.authEnableCommand(), a.authBootstrapCommand()},
 	}
@@ -25,17 +25,21 @@ func (a *app) authEnableCommand() command {
 	var o nodeOptions
 	return command{
 		name:  "enable",
-		usage: "create the user root and turn authentication on",
-		description: `Waits for the cluster, creates the user root and turns authentication on. You can
-run it any number of times, and on several nodes at once. It never changes an
-existing password. The password comes from --password-file or ETCDINIT_PASSWORD.
+		usage: "create the root user and enable authentication",
+		description: `Waits for the cluster, creates the root user and enables authentication. You can run
+this command repeatedly, and on several nodes at the same time. It never changes an
+existing password. Set the password with --password-file or ETCDINIT_PASSWORD.
 
    etcdinit auth enable --config-file /etc/etcd/etcd.yaml --size 3 \
      --password-file /etc/etcd/root-password
    ETCDINIT_PASSWORD_FILE=/run/secrets/root etcdinit auth enable --endpoints http://etcd-1:2379
 
-Exit statuses: 0 authentication is on, and root has this password; 20 root has
-another password; 34 no quorum within --timeout; 40 wrong cluster, or etcd refused.`,
+Exit statuses:
+
+   0   authentication is enabled, and the root password matches
+   20  the root user already has a different password
+   34  the cluster did not reach quorum within --timeout
+   40  the wrong cluster responded, or etcd rejected the request`,
 		flags: o.clusterFlags(defaultTimeout),
 		run:   func(c *cli.Context) error { return a.runAuthEnable(c, &o) },
 

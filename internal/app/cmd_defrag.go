@@ -33,34 +33,42 @@ func (a *app) defragCommand() command {
 	return command{
 		name:  "defrag",
 		usage: "defragment the members of the running cluster, one at a time",
-		description: `Waits until every voter is healthy, defragments one member, and repeats that. The
-leader comes last, after its leadership has moved. A lock in etcd lets every node
-have the same timer. --timeout limits each wait, but not a defragmentation.
+		description: `Defragments one member at a time, and waits until all voters are healthy before each
+one. The leader is defragmented last, after leadership has been transferred to
+another member. Runs are serialized by a lock in etcd, so you can schedule the
+command on every node. --timeout applies to each wait, but does not interrupt a
+defragmentation.
 
    etcdinit defrag --config-file /etc/etcd/etcd.yaml --size 3
    etcdinit defrag --endpoints http://etcd-1:2379 --compact
 
-It waits for a member that is sending a snapshot. On a member's host, it first
-checks that the disk has room for a copy of the database.
+If a member is sending a snapshot, the command waits for the transfer to finish.
+When run on a member's host, it first checks that the local disk has enough free
+space for a copy of the database.
 
-Under the alarm NOSPACE, it takes every voter, disarms the alarm and tests a write.
-With --compact on the command line, a quorum of healthy voters is then enough.
+If a NOSPACE alarm is active, the command defragments every voter regardless of
+--min-free, disarms the alarm and verifies that writes succeed. In that case, if you
+pass --compact on the command line, only a quorum of the voters has to be healthy.
 
-Exit statuses: 0 done, or nothing to do; 20 refused credentials; 34 a voter is not
-healthy, or another run has the lock; 40 wrong cluster, etcd refused, the disk has
-no room, or the alarm stays.`,
+Exit statuses:
+
+   0   done, or nothing to do
+   20  the credentials were rejected
+   34  a voter is unhealthy, or another run holds the lock
+   40  the wrong cluster responded, etcd rejected a request, the disk is too
+       full, or the alarm is still active`,
 		flags: append(o.clusterFlags(5*time.Minute),
 			&cli.StringFlag{
 				Name: "min-free", Value: defaultMinFree, EnvVars: []string{"ETCDINIT_MIN_FREE"}, Destination: &o.minFree,
-				Usage: "skip the members whose defragmentation would free less than `SIZE`",
+				Usage: "skip members with less than `SIZE` of reclaimable space",
 			},
 			&cli.BoolFlag{
 				Name: "compact", EnvVars: []string{"ETCDINIT_COMPACT"}, Destination: &o.compact,
-				Usage: "before defragmenting, discard the history of all keys; watchers that are behind must start over",
+				Usage: "before defragmenting, discard the history of all keys; watchers that have fallen behind must resynchronize",
 			},
 			&cli.BoolFlag{
 				Name: "no-disk-check", EnvVars: []string{"ETCDINIT_NO_DISK_CHECK"}, Destination: &o.noDiskCheck,
-				Usage: "defragment even if this member's disk has no room for a copy of the database",
+				Usage: "defragment even if the local member's disk does not have enough free space for a copy of the database",
 			},
 			&cli.BoolFlag{
 				Name: "dry-run", Destination: &o.dryRun,

@@ -15,20 +15,24 @@ func (a *app) snapshotInitCommand() command {
 	var o snapshotInitOptions
 	return command{
 		name:      "init",
-		usage:     "create the directory for snapshots, and test a write",
+		usage:     "create a snapshot directory and check that it is writable",
 		argsUsage: "DIRECTORY",
-		description: `Creates the directory if it is missing, and checks that this user can write to it.
-Run it once, as the user that saves, while the right volume is mounted. No other
-command creates the directory, because a missing one means a wrong volume.
+		description: `Creates the directory if it does not exist, and checks that the current user can
+write to it. Run this command once, as the user who will save the snapshots, while
+the backup volume is mounted. Other commands never create the directory, because a
+missing directory indicates that the correct volume is not mounted.
 
    etcdinit snapshot init /backup/etcd
 
-Exit statuses: 0 the directory is ready; 20 this user may not write there; 31 the
-write failed.`,
+Exit statuses:
+
+   0   the directory is ready
+   20  the current user does not have permission to write to the directory
+   31  the write failed`,
 		flags: []cli.Flag{
 			&cli.BoolFlag{
 				Name: "no-write-test", Destination: &o.noWriteTest,
-				Usage: "accept an existing directory without a write, if it is only for restores",
+				Usage: "accept an existing directory without testing a write; use this if the directory is only used for restores",
 			},
 			outputFlag(),
 		},

@@ -69,7 +69,7 @@ func (a *app) versionCommand() command {
 	return command{
 		name:             "version",
 		usage:            "print the version",
-		description:      "Prints the version of etcdinit and of the etcd module whose packages write the seed.",
+		description:      "Prints the version of etcdinit and of the etcd Go module that it uses to seed data directories.",
 		flags:            []cli.Flag{outputFlag()},
 		ignoresVariables: true,
 		run: func(*cli.Context) error {

@@ -31,26 +31,31 @@ func (o *accessOptions) flags(endpoints string) []cli.Flag {
 			Usage: endpoints, EnvVars: []string{"ETCDINIT_ENDPOINTS", "ETCDCTL_ENDPOINTS"},
 		},
 		&cli.StringFlag{
-			Name: "cacert", Usage: "CA `FILE` for the client ports (default: etcd's own)", EnvVars: []string{"ETCDINIT_CACERT"},
+			Name: "cacert", EnvVars: []string{"ETCDINIT_CACERT"},
+			Usage: "CA `FILE` for verifying the members' client ports (default: from etcd's client TLS settings)",
 		},
 		&cli.StringFlag{
-			Name: "cert", Usage: "client certificate `FILE` (default: etcd's own)", EnvVars: []string{"ETCDINIT_CERT"},
+			Name: "cert", EnvVars: []string{"ETCDINIT_CERT"},
+			Usage: "client certificate `FILE` (default: from etcd's client TLS settings)",
 		},
 		&cli.StringFlag{
-			Name: "key", Usage: "key `FILE` of the client certificate (default: etcd's own)", EnvVars: []string{"ETCDINIT_KEY"},
+			Name: "key", EnvVars: []string{"ETCDINIT_KEY"},
+			Usage: "key `FILE` for the client certificate (default: from etcd's client TLS settings)",
 		},
 		&cli.StringFlag{
-			Name: "user", Usage: "`NAME[:PASSWORD]`, if the cluster has authentication on", EnvVars: []string{"ETCDINIT_USER"},
+			Name: "user", EnvVars: []string{"ETCDINIT_USER"},
+			Usage: "log in as `NAME[:PASSWORD]` if authentication is enabled",
 		},
 		&cli.StringFlag{
-			Name: "password", Usage: "`PASSWORD` of the user; with it, --user is only the name", EnvVars: []string{"ETCDINIT_PASSWORD"},
+			Name: "password", EnvVars: []string{"ETCDINIT_PASSWORD"},
+			Usage: "the user's `PASSWORD`; if it is set, the whole value of --user is the user name",
 		},
 		&cli.StringFlag{
-			Name: "password-file", Usage: "read the password from `FILE`; the default user is then root",
+			Name: "password-file", Usage: "read the password from `FILE`; --user then defaults to root",
 			EnvVars: []string{"ETCDINIT_PASSWORD_FILE"},
 		},
 		&cli.BoolFlag{
-			Name: skipVerify, Usage: "accept any certificate at the client ports (unsafe: anyone can answer)",
+			Name: skipVerify, Usage: "do not verify certificates on the client ports (unsafe: anyone can impersonate a member)",
 			EnvVars: []string{"ETCDINIT_INSECURE_SKIP_TLS_VERIFY", "ETCDCTL_INSECURE_SKIP_TLS_VERIFY"},
 		},
 	}

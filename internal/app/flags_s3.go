@@ -19,7 +19,7 @@ type locationOptions struct {
 func (o *locationOptions) instanceRoleFlag(category string) cli.Flag {
 	return &cli.BoolFlag{
 		Name: "s3-instance-role", EnvVars: []string{"ETCDINIT_S3_INSTANCE_ROLE"}, Category: category,
-		Usage:       "if there are no other credentials for s3://, get those of the EC2 instance's role from the metadata service",
+		Usage:       "if no other S3 credentials are found, get credentials for the EC2 instance role from the metadata service",
 		Destination: &o.instanceRole,
 	}
 }

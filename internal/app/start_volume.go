@@ -23,8 +23,9 @@ type volumeOptions struct {
 func (o *volumeOptions) ownerFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name: "owner", EnvVars: []string{"ETCDINIT_OWNER"}, Category: groupHandoff, Destination: &o.owner,
-		Usage: "give the data and the file of --config-out to `USER[:GROUP]`, names or numbers (default for the data: the data " +
-			"directory's owner); create that file's folder first, so that this user can enter it",
+		Usage: "set the owner of the data and the --config-out file to `USER[:GROUP]`, by name or numeric ID (by default, the " +
+			"data gets the owner of the data directory); create the directory for --config-out beforehand, so that this user " +
+			"can access it",
 	}
 }
 

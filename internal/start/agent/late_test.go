@@ -51,7 +51,7 @@ func TestLateAddress(t *testing.T) {
 					return nil, nil
 				}
 			})
-			wantPrompt(t, r.sees("this node's own record", "no peer has a local address"), time.Second)
+			wantPrompt(t, r.sees("this node's own record", "none of the discovered peers"), time.Second)
 			there.Store(true)
 			r.ok()
 		}
@@ -89,7 +89,7 @@ func TestLateAddress(t *testing.T) {
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
 		r := n.start(t, limit(labTime))
-		wantPrompt(t, r.sees("this node's own record", "no peer has a local address"), peerset.RecheckAfter(0))
+		wantPrompt(t, r.sees("this node's own record", "none of the discovered peers"), peerset.RecheckAfter(0))
 		l.dns("m1", n.ip)
 		r.ok()
 	})
@@ -100,8 +100,8 @@ func TestLateAddress(t *testing.T) {
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
 		r := n.startUntil(t, waitsFor("own record"))
-		r.sees("no peer has a local address")
-		r.refused(exit.NotSelf, "", "no peer has a local address")
+		r.sees("none of the discovered peers")
+		r.refused(exit.NotSelf, "", "none of the discovered peers")
 	})
 	t.Run("a last look right before the deadline", func(t *testing.T) {
 		t.Parallel()
@@ -232,7 +232,7 @@ func TestDiscoverWaits(t *testing.T) {
 		if found == nil || len(found.Peers) != 1 || found.Self != -1 {
 			t.Fatalf("got %+v, %v", found, err)
 		}
-		exittest.WantRefusal(t, err, exit.NotSelf, "", "no peer has a local address")
+		exittest.WantRefusal(t, err, exit.NotSelf, "", "none of the discovered peers")
 		if waited != wait {
 			t.Errorf("it waited: %t, want %t", waited, wait)
 		}
