@@ -21,7 +21,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## bin/etcdinit for this machine, static and stripped
+build: ## build a static, stripped bin/etcdinit for this machine
 	tools/compile -o bin/etcdinit ./cmd/etcdinit
 
 # These are the settings of tools/compile and .ci/run, so that all share one build cache.
@@ -29,17 +29,17 @@ test quick: export CGO_ENABLED ?= 0
 test quick: export GOFLAGS += -trimpath
 
 .PHONY: test
-test: ## the unit tests
+test: ## run the unit tests
 	$(GO) test ./...
 
 .PHONY: quick
-quick: ## the unit tests that need no etcd, no compiler and no long wait
+quick: ## run only the unit tests that need no etcd, compiler or long wait
 	$(GO) test -short ./...
 
 # The profiles of the unit tests and of the program under e2e are joined. The folder for the program's
 # counters is open to all, because tests run the program as other users.
 .PHONY: cover
-cover: ## coverage of the unit tests (COVER_UNIT) and of e2e (COVER_E2E) in bin/cover.out (root, Linux)
+cover: ## write unit (COVER_UNIT) and e2e (COVER_E2E) test coverage to bin/cover.out (requires root on Linux)
 	@set -euo pipefail; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
 	chmod 0711 "$$dir"; mkdir -p bin; mkdir -m 1777 "$$dir/counters"; \
 	ETCDINIT_TEST_ALL=1 $(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
@@ -58,28 +58,28 @@ GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/app/outp
 	./internal/start/agent ./internal/start/forecast ./internal/start/launch
 
 .PHONY: generate
-generate: ## rewrite the generated files: golden files, tables in the docs, the lists in api/ and the chart's copies
+generate: ## regenerate the golden files, the tables in the docs, the lists in api/ and the files copied into the chart
 	UPDATE_GENERATED=1 $(GO) test -count=1 -run '^Test($(GENERATORS))$$' $(GENERATOR_PACKAGES)
 
 .PHONY: lint
-lint: ## golangci-lint, go mod tidy, shellcheck, flake8, mypy
+lint: ## run golangci-lint, go mod tidy, shellcheck, flake8 and mypy
 	bash .ci/run lint
 
 .PHONY: race
-race: ## the unit tests under the race detector
+race: ## run the unit tests with the race detector
 	bash .ci/run race
 
 .PHONY: e2e
-e2e: ## end to end: real etcd, DNS servers and network namespaces (root, Linux)
+e2e: ## run the end-to-end tests with real etcd and DNS servers in network namespaces (requires root on Linux)
 	bash .ci/run prepare e2e
 
 .PHONY: bench
-bench: ## compare with stock etcd, etcdctl and etcdutl; BENCH selects, BENCHTIME=10x sets the runs (root, Linux)
+bench: ## benchmark against stock etcd, etcdctl and etcdutl; BENCH selects benchmarks, BENCHTIME=10x sets the number of runs (requires root on Linux)
 	@tools/build etcd-3.5 etcd-3.6 etcd-3.7 $$(command -v micromamba >/dev/null && echo seaweedfs) >&2
 	@$(GO) test -tags e2e -timeout 0 -run '^$$' -bench '$(value BENCH)' -benchtime $(BENCHTIME) -count $(BENCHCOUNT) ./e2e/bench
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME (10s)
+fuzz: ## run each fuzz target for FUZZTIME (default 10s)
 	@set -euo pipefail; n=0; log=$$(mktemp); trap 'rm -f "$$log"' EXIT; \
 	while IFS=: read -r file target; do \
 		echo "fuzz: $$target in $$(dirname "$$file")"; \
@@ -94,29 +94,29 @@ fuzz: ## every fuzz target for FUZZTIME (10s)
 	echo "ci: $$n fuzz targets, $(FUZZTIME) each"
 
 .PHONY: demo
-demo: ## a three-member cluster on loopback
+demo: ## run a three-member demo cluster on loopback addresses
 	$(GO) run ./cmd/etcdinit-demo
 
 .PHONY: pictures
-pictures: ## the animated pictures of README.md, from the demo; PICTURES names another folder than docs
+pictures: ## regenerate the README's animations from the demo; PICTURES sets the output directory (default docs)
 	$(GO) build -o bin/etcdinit-demo ./cmd/etcdinit-demo
 	cd bin && PATH=$$PWD:$$PATH ../tools/picture etcdinit-demo >$(abspath $(PICTURES))/boot.svg
 	cd bin && PATH=$$PWD:$$PATH ../tools/picture 'etcdinit-demo --lose-disk' >$(abspath $(PICTURES))/lost-disk.svg
 
 .PHONY: image
-image: ## the container image IMAGE, built in BUILDER; DOCKER_DEFAULT_PLATFORM names another platform
+image: ## build the container image IMAGE with the builder image BUILDER; set DOCKER_DEFAULT_PLATFORM to build for another platform
 	$(DOCKER) build --build-arg BUILDER=$(BUILDER) --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t $(IMAGE) .
 
 .PHONY: release
-release: ## archives, checksums and bill of materials in dist/
+release: ## build the release archives, checksums and SBOM in dist/
 	tools/release
 
 .PHONY: packages
-packages: ## a .deb and an .rpm in dist/packages (Linux)
+packages: ## build the .deb and .rpm packages in dist/packages (requires Linux)
 	tools/packages
 
 .PHONY: dist
-dist: ## all files of a release, in dist/
+dist: ## build all release artifacts in dist/
 	tools/release
 	set -e; for arch in amd64 arm64; do GOARCH=$$arch tools/packages dist; done
 	tools/chart
@@ -124,9 +124,9 @@ dist: ## all files of a release, in dist/
 	cd dist && sha256sum -- $$(ls | grep -v SHA256SUMS) >SHA256SUMS
 
 .PHONY: ci
-ci: ## every default check of .ci/run
+ci: ## run the default stages of .ci/run
 	bash .ci/run
 
 .PHONY: clean
-clean: ## remove built files
+clean: ## remove build output and the .cache directory
 	rm -rf bin dist .cache
