@@ -1,4 +1,4 @@
-# Both programs in one image: stock etcd, and etcdinit, which starts it.
+# Adds the etcdinit binary to the official etcd image and makes it the entrypoint.
 ARG ETCDINIT=etcdinit
 ARG ETCD=gcr.io/etcd-development/etcd:v3.6.18
 FROM ${ETCDINIT} AS etcdinit
