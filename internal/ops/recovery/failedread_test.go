@@ -108,3 +108,29 @@ func TestUnreadableRaftSnapshotIsNotMissing(t *testing.T) {
 
 	assert.Equal(t, exit.Write, exit.Of(err))
 }
+
+func TestExpiredRequestLeavesAnUnreadableDiskToTheStart(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 1)[0]
+	request := seedForRestore(t, n)
+	makeUnreadable(t, filepath.Join(n.data, "member", "snap", "db"))
+
+	_, err := RestoreInPlace(t.Context(), Options{Node: n.config(t, labTime)}, request, request.Expiry().Add(time.Second))
+
+	assert.ErrorAs(t, err, new(*SkippedError))
+}
+
+// The commit may be that of a restore in place, so the run must neither finish it nor advise that.
+func TestUnreadableCommitIsNotGuessed(t *testing.T) {
+	t.Parallel()
+	nodes, inner, newest, of := lostCluster3(t)
+	n := nodes[0]
+	n.bindAgain(t, newest, of, rosterOf(t, inner))
+	makeUnreadable(t, filepath.Join(inner[0].data, "member", "snap", "db"))
+
+	_, err := Run(t.Context(), Options{Node: n.config(t, labTime)})
+	assert.Equal(t, exit.Write, exit.Of(err), err)
+
+	_, err = Request{Cluster: of.ClusterID}.Preview(time.Now(), Options{Node: n.config(t, labTime)})
+	assert.Equal(t, exit.Write, exit.Of(err), err)
+}
