@@ -201,6 +201,12 @@ func (m *malformed) Error() string {
 	return "malformed answer (" + strings.TrimPrefix(m.err.Error(), "dns: ") + ")"
 }
 
+// withoutDeadline ends with its context, but hides the deadline. Package net would copy that to the socket,
+// where it runs on the real clock even under testing/synctest.
+type withoutDeadline struct{ context.Context }
+
+func (withoutDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
+
 // roundTrip sends q and waits for its answer. Over UDP, plain is sent as well if q has no
 // answer after half of the time for EDNS0, and the first answer counts: a firewall may
 // silently drop questions with EDNS0.
@@ -209,7 +215,7 @@ func (p *Pass) roundTrip(ctx context.Context, server nameserver, q, plain *dns.M
 	defer cancel()
 	start := time.Now()
 	var d net.Dialer
-	c, err := d.DialContext(ctx, network, server.String())
+	c, err := d.DialContext(withoutDeadline{ctx}, network, server.String())
 	if err != nil {
 		return nil, err
 	}

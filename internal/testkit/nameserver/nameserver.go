@@ -5,6 +5,7 @@ package nameserver
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -41,6 +42,8 @@ type Server struct {
 	addr    netip.AddrPort
 	servers []*dns.Server
 	ended   chan error // one for each of the servers
+	// closedPort keeps other programs from listening on the TCP port. It is nil without Faults.NoTCP.
+	closedPort io.Closer
 
 	mu      sync.Mutex
 	rrs     []dns.RR
@@ -70,28 +73,24 @@ func Start(zone string, faults Faults) (*Server, error) {
 // listen takes a port that is free on UDP and TCP.
 func (s *Server) listen(noTCP bool) error {
 	for try := 0; ; try++ {
-		var l net.Listener
-		at := "127.0.0.1:0"
-		if !noTCP { // TCP first: other programs' connections use TCP ports, not UDP ports.
-			var err error
-			if l, err = net.Listen("tcp4", at); err != nil {
-				return fmt.Errorf("no loopback TCP port for the DNS server: %w", err)
-			}
-			at = l.Addr().String()
+		// TCP first: other programs' connections use TCP ports, not UDP ports.
+		tcp, err := takeTCPPort(noTCP)
+		if err != nil {
+			return fmt.Errorf("no loopback TCP port for the DNS server: %w", err)
 		}
-		pc, err := net.ListenPacket("udp4", at)
+		pc, err := net.ListenPacket("udp4", tcp.Addr().String())
 		if err == nil {
 			s.servers = []*dns.Server{{PacketConn: pc}}
-			if l != nil {
+			if l, listens := tcp.(net.Listener); listens {
 				s.servers = append(s.servers, &dns.Server{Listener: l})
+			} else {
+				s.closedPort = tcp
 			}
 			s.addr, err = netip.ParseAddrPort(pc.LocalAddr().String())
 			return err
 		}
-		if l != nil {
-			err = errors.Join(err, l.Close())
-		}
-		if noTCP || try == 20 {
+		err = errors.Join(err, tcp.Close())
+		if try == 20 {
 			return fmt.Errorf("no loopback port for the DNS server that is free on UDP and TCP: %w", err)
 		}
 	}
@@ -102,6 +101,9 @@ func (s *Server) Close() error {
 	var err error
 	for _, d := range s.servers {
 		err = errors.Join(err, d.Shutdown(), <-s.ended)
+	}
+	if s.closedPort != nil {
+		err = errors.Join(err, s.closedPort.Close())
 	}
 	return err
 }
