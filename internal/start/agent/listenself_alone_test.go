@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 
@@ -21,10 +22,11 @@ import (
 // lateAddress gives a node --listen-self, a wildcard for peers, and an address that comes late.
 type lateAddress struct {
 	listed, bindable atomic.Bool
+	network          memoryNetwork
 }
 
 // use fails the test at any listener but the one at the member's address. That address is not on
-// loopback, which is never late, so the listener is really opened at the lab's address.
+// loopback, which is never late, so the node uses a network in memory.
 func (l *lateAddress) use(t *testing.T, n *node) func(*Config) {
 	t.Helper()
 	n.dns(n.name, privateIP)
@@ -42,18 +44,13 @@ func (l *lateAddress) use(t *testing.T, n *node) func(*Config) {
 			}
 			return []netip.Addr{netip.MustParseAddr(publicIP)}, nil
 		}
-		c.dialOverride = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr != n.addr(n.lab.ip(4)) {
-				return unreachable(ctx, network, addr)
-			}
-			return new(net.Dialer).DialContext(ctx, network, addr)
-		}
-		c.bindOverride = func(ctx context.Context, network, addr string) (net.Listener, error) {
+		c.dialOverride = l.network.dial
+		c.bindOverride = func(_ context.Context, _, addr string) (net.Listener, error) {
 			assert.Equal(t, n.addr(privateIP), addr)
 			if !l.bindable.Load() {
 				return nil, syscall.EADDRNOTAVAIL
 			}
-			return new(net.ListenConfig).Listen(ctx, network, n.addr(n.ip))
+			return l.network.listen(addr), nil
 		}
 	}
 }
@@ -69,19 +66,17 @@ func TestSingleMemberListensOnceItHasItsAddress(t *testing.T) {
 	for name, listed := range map[string]bool{"absent": false, "tentative": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := bare{newLab(t, 1).node(t, "m1")}
-			members := append(b.list(t, "m1"), b.started(4)...)
-			b.runs(t, "a", members, 4)
-			b.connects(t, b.url(4))
-			var address lateAddress
-			address.listed.Store(listed)
-			r := b.node.start(t, address.use(t, b.node))
-			r.sees("this member's address")
-			wantUnseeded(t, b.node)
-			address.arrive()
-			_, err := r.end()
-			assert.Equal(t, exit.Unsafe, exit.Of(err), err)
-			wantUnseeded(t, b.node)
+			synctest.Test(t, func(t *testing.T) {
+				n := newCalledNode(t)
+				n.answers(t)
+				n.address.listed.Store(listed)
+				r := n.start(t)
+				r.sees("this member's address")
+				wantUnseeded(t, n.node)
+				n.address.arrive()
+				r.refused(exit.Unsafe, "cluster-runs", "running on members that discovery lacks")
+				wantUnseeded(t, n.node)
+			})
 		})
 	}
 }
