@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcd/peerset"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -84,6 +86,17 @@ func TestListenSelfWaitsForItsAddress(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Discovery lacks a member, and the system's resolver does not know this member's name.
+func TestListenSelfUsesAnIncompleteAnswer(t *testing.T) {
+	t.Parallel()
+	n := used(t)
+	up, tunnel := behindTunnel(t, n)
+	up.Store(true)
+	n.forget("m3")
+	res := n.start(t, tunnel, limit(time.Millisecond), func(c *Config) { c.Discovery.Size = 3 }).ok()
+	assert.Equal(t, []string{"http://" + privateIP + ":2379"}, res.Handoff.ListenClientURLs)
 }
 
 // DNS returns during the wait, and shows that this host is another member's.

@@ -13,6 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/etcdinit/etcdinit/discovery"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -105,6 +109,24 @@ func TestPanicHidesNoRefusal(t *testing.T) {
 	removed.othersRun(t, removed.withoutM1(t, http.StatusGone))
 	_, err = Init(t.Context(), removed.config(t, waitPanics, ifRunning(decision.Join)), false)
 	exittest.WantRefusal(t, err, exit.Foreign, "removed")
+
+	gracePeriod := func(c *Config) { c.ReplaceAfter = time.Hour }
+	_, err = Init(t.Context(), removed.config(t, panicsBeforeNextLookup, ifRunning(decision.Join), gracePeriod), false)
+	exittest.WantRefusal(t, err, exit.Foreign, "removed")
+}
+
+// panicsBeforeNextLookup panics once, at the decision to ask discovery again after a wait.
+func panicsBeforeNextLookup(c *Config) {
+	waited := false
+	c.OnWait = func(progress.Wait) { waited = true }
+	debugLog, _ := observer.New(zap.DebugLevel)
+	c.Log = zap.New(debugLog, zap.Hooks(func(e zapcore.Entry) error {
+		if waited && e.Message == "decided" {
+			waited = false
+			panic("broken")
+		}
+		return nil
+	}))
 }
 
 func TestPanicStopsAnEmptyNode(t *testing.T) {
