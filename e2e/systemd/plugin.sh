@@ -18,7 +18,7 @@ plugin_units() {
 	quietly 91 'cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/'
 	quietly 92 "cp cmdb.java.sh cmdb; $(block $readme config-file | grep -v '^systemctl daemon-reload')"
 	quietly 93 "cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/
-		$(block $readme oneshot | grep -v '^systemctl daemon-reload')"
+		$(block $readme oneshot | sed 's/ && systemctl enable --now etcd$//')"
 	every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.yaml /etc/etcd/etcd.yaml
 
 	set_up install-plugin $plugin_page
