@@ -4,7 +4,7 @@ metadata:
   name: etcd
 spec:
   maxUnavailable: 1
-  # A member that is not ready already counts as unavailable, so its node can be drained.
+  # Allow a node to be drained if its member is not ready, because that member is already unavailable.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

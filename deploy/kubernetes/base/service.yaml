@@ -1,4 +1,4 @@
-# Publishes the SRV records _etcd-server._tcp and _etcd-client._tcp, one for each member.
+# This headless Service publishes an _etcd-server._tcp and an _etcd-client._tcp SRV record for each member.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,13 +8,13 @@ spec:
   # Members must find each other before any of them is ready.
   publishNotReadyAddresses: true
   ports:
-  # The port names become the labels of the SRV records.
+  # The port names determine the names of the SRV records.
   - name: etcd-client
     port: 2379
   - name: etcd-server
     port: 2380
 ---
-# For clients; only ready members.
+# This Service is for clients, and routes only to members that are ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
-# Members with your own names: a Deployment and a volume for each. The records name a member, so
-# any names work, and you can create the members in any order and switch them off and on.
+# This kustomization runs members with names of your choice, each with its own Deployment and PVC. The names
+# come from the DNS records, so you can create the members in any order, and stop and start them individually.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: etcd
@@ -12,7 +12,7 @@ configMapGenerator:
 - name: etcd
   behavior: merge
   literals:
-  - members=3 # as many as there are under resources
+  - members=3 # must match the number of members under resources
 patches:
 - patch: |
     $patch: delete

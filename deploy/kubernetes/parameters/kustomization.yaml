@@ -1,7 +1,7 @@
-# A transformer, not a base. A kustomization that sets a namespace or a name prefix, or merges
-# the literals "domain" or "members", must have this folder under "transformers". It updates
-# everything that depends on them: the SRV domain and the token in etcd.yaml, the replicas, and
-# the names in a certificate.
+# This directory is a transformer, not a base. List it under "transformers" in any kustomization that sets a
+# namespace or a name prefix, or overrides the "domain" or "members" literal. It updates the fields that depend
+# on those settings: the SRV domain and the cluster token in etcd.yaml, the number of replicas, and the names in
+# the certificate.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

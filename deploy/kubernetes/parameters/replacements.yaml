@@ -17,7 +17,7 @@ replacements:
   - select: {kind: Certificate, name: etcd}
     fieldPaths: [spec.dnsNames.0, spec.dnsNames.1]
     options: {delimiter: ., index: 1}
-# The first and the second quoted value of etcd.yaml, and the names in a certificate.
+# Copy the domain into the first two quoted values of etcd.yaml, and into the certificate's names.
 - source: {kind: ConfigMap, name: etcd, fieldPath: data.domain}
   targets:
   - select: {kind: ConfigMap, name: etcd}
@@ -48,7 +48,7 @@ replacements:
   - select: {kind: Certificate, name: etcd}
     fieldPaths: [spec.dnsNames.1]
     options: {delimiter: .svc., index: 1}
-# A new cluster has as many members as the StatefulSet has replicas.
+# Set the StatefulSet's replicas to the number of members.
 - source: {kind: ConfigMap, name: etcd, fieldPath: data.members}
   targets:
   - select: {kind: StatefulSet, name: etcd}

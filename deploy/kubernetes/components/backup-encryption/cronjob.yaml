@@ -12,7 +12,8 @@ spec:
             env:
             - name: ETCDINIT_AGE_RECIPIENT
               valueFrom: {configMapKeyRef: {name: etcd-backup, key: age-recipient}}
-            # With the private key, a wrong recipient fails before it replaces readable snapshots.
+            # With the private key available, the Job detects a wrong recipient before it prunes snapshots that
+            # can still be decrypted.
             - {name: ETCDINIT_AGE_IDENTITY_FILE, value: /etc/etcd-backup-key/key.txt}
             volumeMounts:
             - {name: backup-key, mountPath: /etc/etcd-backup-key, readOnly: true}

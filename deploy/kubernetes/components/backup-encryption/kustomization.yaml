@@ -1,5 +1,6 @@
-# Encrypts the snapshots for the literal age-recipient of the ConfigMap etcd-backup. The private key is
-# key.txt in the Secret etcd-backup-key. List this component after the other components for backups.
+# This component encrypts snapshots. Set the age-recipient literal of the etcd-backup ConfigMap to your age
+# public key, and store the private key as key.txt in the etcd-backup-key Secret. List this component after the
+# other backup components.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

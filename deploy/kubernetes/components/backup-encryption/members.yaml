@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: etcd
-  annotations: {etcdinit-backup-key: mounted} # components/exec looks for it
+  annotations: {etcdinit-backup-key: mounted} # components/exec checks for this annotation
 spec:
   template:
     spec:
@@ -13,6 +13,6 @@ spec:
         volumeMounts:
         - {name: backup-key, mountPath: /etc/etcd-backup-key, readOnly: true}
       volumes:
-      # Only a restore needs the key, so a missing Secret must not stop a restart.
+      # The Secret is optional so that members can restart without it. Only a restore needs the key.
       - name: backup-key
         secret: {secretName: etcd-backup-key, defaultMode: 0440, optional: true}

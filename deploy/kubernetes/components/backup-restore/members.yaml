@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: etcd
-  annotations: {etcdinit-backup-restore: newest} # components/exec looks for it
+  annotations: {etcdinit-backup-restore: newest} # components/exec checks for this annotation
 spec:
   template:
     spec:

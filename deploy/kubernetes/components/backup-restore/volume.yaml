@@ -11,7 +11,7 @@ spec:
         - {name: backup, mountPath: /backup, readOnly: true}
       containers:
       - name: etcd
-        volumeMounts: *mounts # for the component exec; etcd itself does not read it
+        volumeMounts: *mounts # used with components/exec; etcd does not read this volume
       volumes:
       - name: backup
         persistentVolumeClaim: {claimName: etcd-backup}

@@ -2,20 +2,22 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: etcd-defrag
-  # Not the members' name: their Services and their disruption budget must not select these pods.
+  # Use a different label from the etcd pods, so that their Services and PodDisruptionBudget do not select this
+  # Job's pods.
   labels: &labels
     app.kubernetes.io/name: etcd-defrag
     app.kubernetes.io/instance: etcd
 spec:
   schedule: 40 3 * * *
   concurrencyPolicy: Forbid
-  # A missed run is skipped. Kubernetes would otherwise start it at any time of the day.
+  # Skip a run that is more than an hour late. Kubernetes could otherwise start it at any time of day.
   startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
-      # etcdinit does its own waiting. A retry could block a member again, at a busier time.
+      # Do not retry. etcdinit already waits for the cluster, and a retry could block a member again at a busier
+      # time.
       backoffLimit: 0
-      # A job that cannot start must not block the next one.
+      # Stop a Job that is stuck, so that it does not block the next one.
       activeDeadlineSeconds: 7200
       template:
         metadata:
@@ -60,6 +62,6 @@ spec:
               name: etcd
               items:
               - {key: etcd.yaml, path: etcd.yaml}
-          # The Secret exists only with components/tls.
+          # The Secret is optional, because it exists only if you use components/tls.
           - name: tls
             secret: {secretName: etcd-tls, defaultMode: 0440, optional: true}

@@ -1,5 +1,5 @@
-# Defragments the members every night, one at a time. With authentication, put ETCDINIT_USER and
-# ETCDINIT_PASSWORD into the Secret etcd-defrag.
+# This component defragments the members every night, one at a time. If authentication is enabled, put
+# ETCDINIT_USER and ETCDINIT_PASSWORD in a Secret named etcd-defrag.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,7 +1,8 @@
-# One container per member: etcdinit prepares the volume and becomes etcd. This saves about a second,
-# which the kubelet needs to start a container after an init container. It needs an image with both
-# programs (README.md). List it after the other components, because it removes the init container. If
-# your own component, or a plugin's, changes the init container, change the container etcd instead.
+# This component runs each member in a single container: etcdinit prepares the volume and then replaces itself
+# with etcd. That saves about a second, which the kubelet otherwise spends between the init container and etcd.
+# It requires an image that contains both binaries; see README.md.
+# List this component after the others, because it removes the init container. If your own component or a
+# plugin's component patches the init container, make it patch the etcd container instead.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 images:
@@ -9,7 +10,7 @@ images:
   newName: etcdinit-etcd
 patches:
 - path: statefulset.yaml
-# The settings that components/backup-restore gave to the init container.
+# Apply the settings from components/backup-restore to the etcd container, which replaces the init container.
 - path: backup-restore.yaml
   target: {kind: StatefulSet, annotationSelector: etcdinit-backup-restore}
 - path: backup-key.yaml

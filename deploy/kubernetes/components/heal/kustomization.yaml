@@ -1,9 +1,11 @@
-# Replaces a lost volume automatically, and lets a cluster grow (members-5): an empty member whose
-# cluster already runs joins as a learner, and replaces the member whose disk is lost. A sidecar makes it
-# a voter when it has all data. Needs Kubernetes 1.29. The replacement waits five minutes (the literal
-# replace-after, 5m), in which all other members must be healthy, because a volume may be mounted late.
-# With components/exec, which comes after this one, there is no sidecar: there etcdinit promotes while
-# etcd runs. Works for named, too.
+# This component replaces a member that has lost its volume, and lets the cluster grow (see
+# components/members-5). If a pod's volume is empty and the cluster is already running, the pod joins as a
+# learner, replacing its old member if there is one. A sidecar promotes the learner once it has caught up.
+# Requires Kubernetes 1.29 or later.
+# Because a volume may be mounted late, a replacement starts only after all other members have been healthy for
+# five minutes. To change that delay, set the replace-after literal (default: 5m).
+# If you use components/exec, list it after this component. etcdinit then promotes the member without a sidecar.
+# This component also works with ../../named.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:
@@ -17,7 +19,7 @@ images:
 patches:
 - path: sidecar.yaml
   target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}
-# components/tls looks for this mark if it comes later.
+# components/tls checks for this annotation if it is listed after this component.
 - target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}
   patch: |
     apiVersion: apps/v1
@@ -25,6 +27,6 @@ patches:
     metadata:
       name: etcd
       annotations: {etcdinit-heal: sidecar}
-# If components/tls came before, the sidecar needs its certificates.
+# If components/tls is listed before this component, mount the certificates in the sidecar.
 - path: tls.yaml
   target: {kind: StatefulSet, annotationSelector: etcdinit-tls}

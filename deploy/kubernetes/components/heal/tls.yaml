@@ -6,7 +6,7 @@ spec:
   template:
     spec:
       initContainers:
-      - name: etcdinit # remains the first
+      - name: etcdinit # listed so that it remains the first init container
       - name: promote
         volumeMounts:
         - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}

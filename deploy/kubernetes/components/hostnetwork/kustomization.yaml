@@ -1,6 +1,6 @@
-# Members use the addresses of their nodes, one member per node. The ports 2379 to 2381 must be
-# free there. Cached DNS may still list another member at a node's address, so each pod is identified
-# by its own name.
+# This component runs the pods on the host network, one per node. Ports 2379 to 2381 must be free on the nodes.
+# Each pod identifies its member by pod name, because a cached DNS record may still list another member at the
+# node's address.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -9,12 +9,12 @@ patches:
     kind: StatefulSet
     metadata:
       name: etcd
-      annotations: {etcdinit-hostnetwork: self-name} # for components/recovery
+      annotations: {etcdinit-hostnetwork: self-name} # components/recovery checks for this annotation
     spec:
       template:
         spec:
           hostNetwork: true
-          # Without this, the pod would ask the node's DNS server, which knows no Service.
+          # Without this policy, the pod would use the node's DNS server, which cannot resolve Services.
           dnsPolicy: ClusterFirstWithHostNet
           affinity:
             podAntiAffinity:
@@ -25,10 +25,10 @@ patches:
                     app.kubernetes.io/name: etcd
           containers:
           - name: etcd
-            env: # for the component exec; etcd itself ignores it
+            env: # used with components/exec; etcd ignores this variable
             - name: ETCDINIT_SELF_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-# If components/exec came before, there is no init container.
+# Patch the init container, unless components/exec has already removed it.
 - target: {kind: StatefulSet, name: etcd, annotationSelector: '!etcdinit-exec'}
   patch: |
     apiVersion: apps/v1

@@ -1,4 +1,4 @@
-# For a cluster whose pods have IPv6 addresses only.
+# Use this component if your pods have only IPv6 addresses.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

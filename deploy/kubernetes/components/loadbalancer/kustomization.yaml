@@ -1,16 +1,16 @@
-# A load balancer for each member, for clients and members outside of the cluster. Members are
-# found under example.org, a zone that can also be resolved outside; replace it by yours here
-# and in services.yaml:
+# This component creates a load balancer for each member, for clients and members outside the Kubernetes
+# cluster. Replace example.org, here and in services.yaml, with a DNS zone that also resolves outside the
+# cluster. external-dns creates the address records from the Services' annotations, but you must add an SRV
+# record of each kind for every member:
 #
-#   _etcd-server._tcp.example.org.  SRV 0 0 2380 etcd-0.example.org.  and so on
-#   _etcd-client._tcp.example.org.  SRV 0 0 2379 etcd-0.example.org.  and so on
+#   _etcd-server._tcp.example.org.  SRV 0 0 2380 etcd-0.example.org.
+#   _etcd-client._tcp.example.org.  SRV 0 0 2379 etcd-0.example.org.
 #
-# external-dns makes the addresses from the annotations; you must add the SRV records. A pod does
-# not have its load balancer's address, so each member's name is set.
+# Each pod identifies its member by name, because the load balancer's address is not one of the pod's addresses.
 #
-# With TLS, the labels are _etcd-server-ssl and _etcd-client-ssl, and the certificate must have
-# etcd-0.example.org and so on. etcd also checks the address that a peer calls from; if a load balancer
-# changes that address, turn the check off with skip-client-san-verification under
+# With TLS, name the records _etcd-server-ssl and _etcd-client-ssl, and include every member's name, such as
+# etcd-0.example.org, in the certificate. etcd also checks a peer's source address against its certificate. If
+# the load balancer changes the source address, disable that check with skip-client-san-verification under
 # peer-transport-security.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -33,4 +33,4 @@ patches:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           containers:
           - name: etcd
-            env: *env # for the component exec; etcd itself ignores them
+            env: *env # used with components/exec; etcd ignores these variables

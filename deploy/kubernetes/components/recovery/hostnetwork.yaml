@@ -6,7 +6,7 @@ spec:
   template:
     spec:
       initContainers:
-      - name: copy-program # remains the first
+      - name: copy-program # listed so that it remains the first init container
       - name: recovery
         env:
         - name: ETCDINIT_SELF_NAME

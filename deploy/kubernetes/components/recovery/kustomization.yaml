@@ -1,6 +1,7 @@
-# Recovers a cluster that has lost its quorum from its newest volume. Alone, it is a dry run.
-# The literals old-cluster and at-least confirm the recovery. List it last, so that its containers run first.
-# Follow "The quorum is lost" in docs/recovery-kubernetes.md.
+# This component recovers a cluster that has lost its quorum, using the surviving volume with the most recent
+# data. It performs only a dry run until you confirm the recovery with the old-cluster and at-least literals.
+# List this component last, so that its containers run first. Follow "The quorum is lost" in
+# docs/recovery-kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -9,7 +10,7 @@ patches:
   target: {kind: StatefulSet, annotationSelector: etcdinit-tls}
 - path: hostnetwork.yaml
   target: {kind: StatefulSet, annotationSelector: etcdinit-hostnetwork}
-# The etcd that opens the data must be the members' own.
+# Use the members' etcd image, so that the same etcd version opens the data.
 replacements:
 - source: {kind: StatefulSet, name: etcd, fieldPath: 'spec.template.spec.containers.[name=etcd].image'}
   targets:

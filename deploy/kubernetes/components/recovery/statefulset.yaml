@@ -6,7 +6,7 @@ spec:
   template:
     spec:
       initContainers:
-      # A recovery needs etcdinit and etcd in one container.
+      # Copy etcdinit to a shared volume, because the recovery runs etcdinit and etcd in the same container.
       - name: copy-program
         image: ghcr.io/etcdinit/etcdinit:v1.15.0
         imagePullPolicy: IfNotPresent

@@ -6,7 +6,7 @@ spec:
   template:
     spec:
       initContainers:
-      - name: copy-program # remains the first
+      - name: copy-program # listed so that it remains the first init container
       - name: recovery
         volumeMounts:
         - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}

@@ -1,8 +1,9 @@
-# A new cluster starts with the content of a snapshot on a volume: the file etcd.db on the claim
-# etcd-restore, which you create. All members must be able to mount it at the same time (ReadOnlyMany or
-# ReadWriteMany, or one node), and user 65532 must be able to read the file. You can leave this component
-# in place: members that have data keep them. If the snapshot is at an http(s) URL, you need no volume and not this
-# component, only the literal restore-snapshot=URL. Works for named, too.
+# This component creates a new cluster from a snapshot on a volume. Create a PVC named etcd-restore that
+# contains the snapshot as etcd.db, readable by user 65532. All members must be able to mount the PVC at the
+# same time, so it must be ReadOnlyMany or ReadWriteMany unless they run on one node. You can leave this
+# component in place afterwards, because members that have data keep it. It also works with ../../named.
+# For a snapshot at an HTTP or HTTPS URL, you do not need this component. Set the literal restore-snapshot=URL
+# instead.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

@@ -11,7 +11,7 @@ spec:
         - {name: restore, mountPath: /restore, readOnly: true}
       containers:
       - name: etcd
-        volumeMounts: *mounts # for the component exec; etcd itself does not read it
+        volumeMounts: *mounts # used with components/exec; etcd does not read this volume
       volumes:
       - name: restore
         persistentVolumeClaim: {claimName: etcd-restore, readOnly: true}

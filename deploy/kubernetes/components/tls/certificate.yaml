@@ -10,9 +10,9 @@ spec:
   privateKey:
     algorithm: ECDSA
     rotationPolicy: Always
-  # ../../parameters fills in the namespace and the domain, by position. etcd checks that a
-  # peer's address belongs to a name in its certificate. It can look up plain names, but
-  # wildcards only with reverse lookups. So every member is listed.
+  # List every member, because etcd checks a peer's address against the names in its certificate, and can match
+  # a wildcard only with a reverse DNS lookup. Keep the order of these entries: ../../parameters fills in the
+  # namespace and the domain by position.
   dnsNames:
   - etcd-client.etcd.svc
   - etcd-client.etcd.svc.cluster.local

@@ -1,5 +1,5 @@
-# etcd's own configuration, the same for every member. The quoted values follow the
-# namespace and the names: ../../parameters fills them in.
+# etcd's configuration, which is the same for every member. ../../parameters overwrites the quoted values to
+# match your namespace and Service name.
 discovery-srv: "etcd.etcd.svc.cluster.local"
 initial-cluster-token: "etcd.etcd.svc.cluster.local"
 data-dir: /var/lib/etcd/data

@@ -1,6 +1,6 @@
-# TLS between members and for clients. cert-manager makes the Secret etcd-tls from the
-# Certificate; you can also make a Secret with the same keys (ca.crt, tls.crt, tls.key) yourself.
-# Needs an Issuer "etcd" in the namespace.
+# This component enables TLS for peers and clients. It requires a cert-manager Issuer named etcd in the
+# namespace, and cert-manager then creates the etcd-tls Secret from the Certificate. You can also create that
+# Secret yourself, with the keys ca.crt, tls.crt and tls.key.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -13,7 +13,7 @@ configMapGenerator:
 patches:
 - path: service.yaml
 - path: statefulset.yaml
-# If components/heal came before, its sidecar needs the certificates.
+# If components/heal is listed before this component, mount the certificates in its sidecar.
 - target: {kind: StatefulSet, annotationSelector: etcdinit-heal}
   patch: |
     apiVersion: apps/v1
@@ -24,7 +24,7 @@ patches:
       template:
         spec:
           initContainers:
-          - name: etcdinit # remains the first
+          - name: etcdinit # listed so that it remains the first init container
           - name: promote
             volumeMounts:
             - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}

@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: etcd
-  annotations: {etcdinit-tls: mounted} # components/heal looks for it if it comes later
+  annotations: {etcdinit-tls: mounted} # checked by components/heal if that is listed later
 spec:
   template:
     spec:
