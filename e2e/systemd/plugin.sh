@@ -32,7 +32,7 @@ plugin_units() {
 
 	every sh -ec 'systemctl daemon-reload; systemctl start --no-block etcd'
 	until_ok 120 "the crash of Node.js" plugin_journal_shows 91 'killed by signal trace/breakpoint trap'
-	until_ok 120 "the crash of Java" plugin_journal_shows 92 'status=33'
+	until_ok 120 "the crash of Java" plugin_journal_shows 92 'Error occurred during initialization of VM'
 	until_ok 120 "the crash of Node.js in etcdinit.service" plugin_journal_shows 93 'killed by signal trace/breakpoint trap'
 	every sh -c 'systemctl stop etcd etcdinit; systemctl reset-failed'
 	step "plugins in Node.js and Java work in a shell, and crash in the sandbox"
