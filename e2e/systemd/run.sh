@@ -212,7 +212,7 @@ on_terminal() {
 # repair_is_readable UNIT: after lose_disk, the recovery page's command shows the cause and each command whole.
 repair_is_readable() {
 	local n=${machines[1]} status command
-	status=$(sed -n 's/^`\(systemctl status etcd .*\)` shows them.*/\1/p' $recovery | grep .) || fail "$recovery names no command that shows the repair"
+	status=$(sed -n '/^## A member has lost its data/,/^## /s/.*`\(systemctl status etcd [^`]*\)`.*/\1/p' $recovery | grep -m 1 .) || fail "$recovery names no command that shows the repair"
 	status=${status/etcd/$1}
 	on_terminal "$n" "$status" >"$dir/screen"
 	while read -r command; do
