@@ -189,6 +189,7 @@ func TestSelf(t *testing.T) {
 		{"another member", agentAt("b1", "n", Waiting), WrongMember},
 		{"nothing", unreachable("a1"), Unreachable},
 		{"garbage", ProbeResult{PeerID: "a1", Kind: InvalidAnswer}, UnknownProcess},
+		{"a rejected answer with my ID", ProbeResult{Kind: InvalidAnswer, Answer: Answer{MemberID: "a1", Nonce: "other"}}, UnknownProcess},
 		{"etcd of mine", etcdAt("a1", mine(), Member{ID: "a1"}), ListsMeAsUnstarted},
 		{"etcd of mine, which is me", etcdAt("a1", mine(), Member{ID: "a1", Started: true}), ListsMeAsStarted},
 		{"etcd of others", etcdAt("a1", "c9"), OtherCluster},
@@ -231,6 +232,9 @@ func TestProposal(t *testing.T) {
 			}
 			if v := m.View(); (v.Roster == nil) != (tt.want == nil) || v.Roster != nil && v.ClusterID != formatID(v.Roster.ClusterID("d")) {
 				t.Errorf("view: roster %v, cluster %s", v.Roster, v.ClusterID)
+			}
+			if tt.want == nil {
+				assert.False(t, m.View().Peers[0].Agreed, "a peer agrees although nothing is proposed")
 			}
 		})
 	}
@@ -290,6 +294,8 @@ func TestEtcdOfProposedRosterCounts(t *testing.T) {
 	if p := view(NewMachine(start(Prepared)), etcdAt("b1", mine()), agentAt("c2", "nc", Released)); p.OnPendingSeed {
 		t.Error("of the bootstrap that c is released under: nothing is counted then")
 	}
+	noID := view(NewMachine(start(Waiting)), etcdAt("b1", mine()), agentAt("c2", "nc", Committed))
+	assert.False(t, noID.OnPendingSeed, "a disk without an ID is in no roster, so that etcd counts as a running cluster")
 	// The proposal is made as soon as the disk has its ID: peers get it.
 	fresh := NewMachine(start(Waiting)).Observe(round(b, c), 0).Prepare(diskA)
 	if fresh.Answer().Proposal == nil {
