@@ -47,7 +47,9 @@ func runFakeEtcd(ctx context.Context, t *testing.T, version string, applied func
 	r.Quorum.EtcdPath = writeScript(t, fakeEtcdScript)
 	ctx, cancel := context.WithTimeout(ctx, labTime)
 	defer cancel()
-	return dir, r.runTemporaryEtcd(ctx, filepath.Join(dir, "etcd"), 7)
+	err = r.runTemporaryEtcd(ctx, filepath.Join(dir, "etcd"), 7)
+	require.NotErrorIs(t, ctx.Err(), context.DeadlineExceeded, "the temporary etcd was not stopped")
+	return dir, err
 }
 
 func readText(t *testing.T, dir, name string) string {

@@ -123,10 +123,8 @@ func TestExpiredRequestLeavesAnUnreadableDiskToTheStart(t *testing.T) {
 // The commit may be that of a restore in place, so the run must neither finish it nor advise that.
 func TestUnreadableCommitIsNotGuessed(t *testing.T) {
 	t.Parallel()
-	nodes, inner, newest, of := lostCluster3(t)
-	n := nodes[0]
-	n.bindAgain(t, newest, of, rosterOf(t, inner))
-	makeUnreadable(t, filepath.Join(inner[0].data, "member", "snap", "db"))
+	n, of := committedAlone(t)
+	makeUnreadable(t, filepath.Join(n.within(t).data, "member", "snap", "db"))
 
 	_, err := Run(t.Context(), Options{Node: n.config(t, labTime)})
 	assert.Equal(t, exit.Write, exit.Of(err), err)

@@ -15,13 +15,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
 )
 
-// makeMountPoint mounts a directory on itself.
-func makeMountPoint(t *testing.T, dir string) {
+func bindMount(t *testing.T, source, target string) {
 	t.Helper()
-	if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
+	if err := syscall.Mount(source, target, "", syscall.MS_BIND, ""); err != nil {
 		t.Skipf("cannot mount here: %v", err)
 	}
-	t.Cleanup(func() { assert.NoError(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	t.Cleanup(func() { assert.NoError(t, syscall.Unmount(target, syscall.MNT_DETACH)) })
 }
 
 func TestMountStopsTheReplacement(t *testing.T) {
@@ -32,7 +31,7 @@ func TestMountStopsTheReplacement(t *testing.T) {
 			n := newNodes(t, 1)[0]
 			request := seedForRestore(t, n)
 			mount := filepath.Join(n.data, dir)
-			makeMountPoint(t, mount)
+			bindMount(t, mount, mount)
 			cause := mount + " is a mount point"
 			surveys := 0
 			dryRun := Options{Node: n.config(t, labTime), Quorum: QuorumOptions{OnSurvey: func(Survey) { surveys++ }}}
@@ -59,12 +58,38 @@ func TestCoveredMountIsNoObstacle(t *testing.T) {
 	t.Parallel()
 	r := run{dataDir: t.TempDir()}
 	require.NoError(t, os.Mkdir(r.memberDir(), 0o700))
-	makeMountPoint(t, r.memberDir())
+	bindMount(t, r.memberDir(), r.memberDir())
 	require.Error(t, r.checkNoMounts())
 
-	makeMountPoint(t, r.dataDir)
+	bindMount(t, r.dataDir, r.dataDir)
 
 	assert.NoError(t, r.checkNoMounts())
+}
+
+func TestMountIsFoundThroughASymlink(t *testing.T) {
+	t.Parallel()
+	r := run{dataDir: filepath.Join(t.TempDir(), "link")}
+	require.NoError(t, os.Symlink(t.TempDir(), r.dataDir))
+	require.NoError(t, os.Mkdir(r.memberDir(), 0o700))
+	bindMount(t, r.memberDir(), r.memberDir())
+
+	assert.ErrorContains(t, r.checkNoMounts(), r.memberDir()+" is a mount point")
+}
+
+// An older file may have fewer voters, and would let a damaged disk restore without a quorum of them.
+func TestUnreadableRaftSnapshotIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	n := &node{data: t.TempDir()}
+	dir := filepath.Join(n.data, "member", "snap")
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	n.saveRaftSnapshot(t, 1, 1)
+	n.saveRaftSnapshot(t, 2, 1, 2, 3)
+	const failsWithEIO = "/proc/self/mem" // Nothing is mapped at offset 0.
+	bindMount(t, failsWithEIO, filepath.Join(dir, "0000000000000002-0000000000000002.snap"))
+
+	_, err := votersInRaftSnapshot(n.data)
+
+	assert.Equal(t, exit.Write, exit.Of(err), err)
 }
 
 func TestMoveDownCommandKeepsTheDataAndTheCommit(t *testing.T) {
