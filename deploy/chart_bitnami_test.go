@@ -68,7 +68,7 @@ func TestChartRefusesTemplatesThatNeedBitnami(t *testing.T) {
 		`podAnnotations: {a: '{{ .Values.containerPorts.client }}'}`:     "podAnnotations: {{ .Values.containerPorts.client }} depends on",
 		`persistence: {labels: {a: '{{ $.Chart.Version }}'}}`:            "persistence.labels: {{ $.Chart.Version }} depends on",
 		`nodeSelector: {a: '{{ or .Values.global.a .Values.a }}'}`:       "nodeSelector: {{ or .Values.global.a .Values.a }} depends on",
-		`commonAnnotations: {a: '{{ printf "%c" 39 }}'}`:                 "commonAnnotations: its templates do not give valid YAML",
+		`commonAnnotations: {a: '{{ printf "%c" 39 }}'}`:                 "commonAnnotations: its templates do not produce valid YAML",
 		`podAnnotations: {a: 'see .Values.a', b: '{{ .Release.Name }}'}`: "",
 	} {
 		_, err := template(t, "etcd", "helm", "--set", "bitnami.enabled=true", "-f", valuesFile(t, parse(t, values)))

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: etcd
-description: Boots a stock etcd cluster from DNS SRV records, with etcdinit as its init container
+description: Runs an upstream etcd cluster that etcdinit bootstraps from DNS SRV records
 type: application
 version: 1.15.0
 appVersion: 3.6.18

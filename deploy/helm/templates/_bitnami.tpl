@@ -18,7 +18,7 @@ affinity nodeSelector tolerations topologySpreadConstraints extraEnv extraVolume
 {{- if contains "{{" $text -}}
 {{- include "etcd.validateBitnamiTemplate" (list $name $text) -}}
 {{- $parsed := printf "value:%s" (tpl $text $ | nindent 2) | fromYaml -}}
-{{- with $parsed.Error }}{{ fail (printf "%s: its templates do not give valid YAML: %s" $name .) }}{{ end -}}
+{{- with $parsed.Error }}{{ fail (printf "%s: its templates do not produce valid YAML: %s" $name .) }}{{ end -}}
 {{- $_ := set $map (last $path) $parsed.value -}}
 {{- end -}}
 {{- end -}}

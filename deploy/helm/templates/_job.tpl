@@ -118,7 +118,7 @@ apiVersion: batch/v1
 kind: Job
 metadata: {{- include "etcd.metadata" (dict "root" $root "name" (include "etcd.jobName" (initial .)) "annotations" $annotations) | nindent 2 }}
 spec:
-  # etcdinit does its own retries. A second pod could run after Helm has given up.
+  # etcdinit retries internally. A second pod could run after Helm has given up.
   backoffLimit: 0
   template:
     metadata: {{- include "etcd.jobPodMetadata" (initial .) | nindent 6 }}

@@ -16,12 +16,12 @@ request restarts the last pod. That pod checks the snapshot while the others ser
 {{- end -}}
 {{- include "etcd.form" (list "restoreInPlace.cluster" (default "" $request.cluster) "[0-9a-fA-F]{1,16}" "the ID of the cluster whose data is discarded, in hexadecimal") -}}
 {{- $time := "[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})" -}}
-{{- include "etcd.form" (list "restoreInPlace.requestedAt" (default "" $request.requestedAt) $time "the present time, as date -u +%FT%TZ prints it") -}}
+{{- include "etcd.form" (list "restoreInPlace.requestedAt" (default "" $request.requestedAt) $time "the time of your request, as a fixed value (paste the output of date -u +%FT%TZ)") -}}
 {{- $backups := printf "%s/" (include "etcd.backupLocation" . | trimSuffix "/") -}}
 {{- if and .Values.backup.enabled (not .Values.backup.restore) (hasPrefix $backups $request.snapshot) -}}
 {{- fail "restoreInPlace.snapshot needs backup.restore=true, which lets the members read the backups" -}}
 {{- end -}}
 {{- if .Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}}
-{{- fail "restoreInPlace.snapshot needs updateStrategy.rollingUpdate.partition=0, so that every new pod gets the request" -}}
+{{- fail "restoreInPlace.snapshot needs updateStrategy.rollingUpdate.partition=0, so that every new pod receives the restore request" -}}
 {{- end -}}
 {{- end -}}

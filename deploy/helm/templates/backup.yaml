@@ -19,7 +19,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
-      # Status 40 needs an operator. Each retry would save again, and prune an older snapshot.
+      # Exit status 40 requires manual intervention. Each retry would save a new snapshot and prune an older one.
       podFailurePolicy:
         rules:
         - action: FailJob

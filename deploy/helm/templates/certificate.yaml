@@ -10,7 +10,7 @@ spec:
   privateKey:
     algorithm: ECDSA
     rotationPolicy: Always
-  # A wildcard alone works only with reverse lookups.
+  # Lists each pod's name, because a wildcard alone works only with reverse DNS lookups.
   dnsNames:
   - {{ include "etcd.clientService" . }}.{{ .Release.Namespace }}.svc
   - {{ include "etcd.clientService" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

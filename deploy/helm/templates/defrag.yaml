@@ -13,11 +13,11 @@ spec:
   {{- end }}
   suspend: {{ $defrag.suspend | default false }}
   concurrencyPolicy: Forbid
-  # A missed run is skipped. Kubernetes would otherwise start it at any time of the day.
+  # Skips a run that is more than an hour late. Kubernetes could otherwise start it at any time of day.
   startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
-      # etcdinit does its own waiting. A retry could block a member again, at a busier time.
+      # etcdinit already waits for the cluster. A retry could block a member again, at a busier time.
       backoffLimit: 0
       activeDeadlineSeconds: {{ int $defrag.deadlineSeconds }}
       template:

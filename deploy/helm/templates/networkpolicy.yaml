@@ -8,7 +8,7 @@ spec:
     matchLabels: {{- include "etcd.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-  # Members, even before they are ready: etcdinit needs the peer port.
+  # Traffic between members, including unready ones, because etcdinit uses the peer port.
   - from:
     - podSelector:
         matchLabels: {{- include "etcd.selectorLabels" . | nindent 10 }}
@@ -19,7 +19,7 @@ spec:
     - {port: 2379}
     {{- with .Values.networkPolicy.clients }}
     from: {{- toYaml . | nindent 4 }}
-    - podSelector: # of the Jobs and of helm test
+    - podSelector: # the pods of the Jobs and of helm test
         matchLabels:
           etcdinit-client-of: {{ include "etcd.fullname" $ | quote }}
     {{- end }}
