@@ -229,14 +229,14 @@ func TestBase(t *testing.T) {
 	})
 
 	step("every command has run", func(t *testing.T) {
-		install.elsewhere("image") // e2e/docker/run.sh
-		install.elsewhere("load")  // kind.sh
-		install.elsewhere("helm")  // TestHelm
-		install.complete(t)
+		install.elsewhere("image")                    // e2e/docker/run.sh
+		install.elsewhere("load")                     // kind.sh
+		install.elsewhere("helm")                     // TestHelm
 		readme.elsewhere("combined-image")            // e2e/docker/run.sh
 		readme.elsewhere("backup-secret", "save-now") // TestDrillKustomize
 		readme.elsewhere("certificate-names")         // TestTLS
-		must(t, "kubectl delete namespace etcd --timeout=90s")
+		install.runIn(t, "etcd", "clean-up")
+		install.complete(t)
 		reclaim(t)
 		readme.run(t, "named-members")
 		allReady(t, "etcd", 3, 2*time.Minute)

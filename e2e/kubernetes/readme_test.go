@@ -70,6 +70,7 @@ func (p *page) run(t *testing.T, name string) string {
 // runIn is run for the StatefulSet etcd in a namespace.
 func (p *page) runIn(t *testing.T, ns, name string) {
 	t.Helper()
+	p.used[name] = true
 	require.NotContains(t, must(t, "%s", inNamespace(ns, p.block(t, name))), failureWord)
 }
 
