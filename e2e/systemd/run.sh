@@ -358,7 +358,7 @@ with_debian() {
 	for n in "${machines[@]}"; do
 		until_ok 30 "the cluster that the package starts" on "$n" sh -c "systemctl is-active etcd && etcdctl --endpoints=http://localhost:2379 member list | grep host-$n"
 	done
-	exposure etcd.service "etcd.service as it comes"
+	exposure etcd.service "Debian's etcd.service"
 	install_package
 	step "Debian's etcd-server is installed and runs a cluster of one on each"
 	debian_listeners
