@@ -16,16 +16,16 @@ plugin_units() {
 	install_package
 	plugin_files
 	quietly 91 'cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/'
-	quietly 92 "cp cmdb.java.sh cmdb; $(block $readme config-file | grep -v '^systemctl daemon-reload')"
+	quietly 92 "cp cmdb.java.sh cmdb; $(block "$readme" config-file | grep -v '^systemctl daemon-reload')"
 	quietly 93 "cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/
-		$(block $readme oneshot | sed 's/ && systemctl enable --now etcd$//')"
+		$(block "$readme" oneshot | sed 's/ && systemctl enable --now etcd$//')"
 	every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.yaml /etc/etcd/etcd.yaml
 
 	set_up install-plugin $plugin_page
 	set_up protect-settings $plugin_page
 	for n in "${machines[@]}"; do
 		sed -n '/<!-- run: plugin-settings -->/,/```$/s/^ *\([A-Z_]*=\)/\1/p' $plugin_page >>"$dir/$n/tree$settings"
-		! on "$n" runuser -u nobody -- cat $settings >/dev/null 2>&1 || fail "any user can read the plugin's token"
+		! on "$n" runuser -u nobody -- cat "$settings" >/dev/null 2>&1 || fail "any user can read the plugin's token"
 		on "$n" sh -ec "$(block "$plugin_page" discover)" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "discovery fails on machine $n"; }
 		grep -q "^\* .* 192.0.2.$n " "$dir/last" || { cat "$dir/last" >&2; fail "discover does not mark machine $n"; }
 	done
