@@ -87,6 +87,7 @@ func TestTLSComponentStopsAtFirstPod(t *testing.T) {
 
 // TestChartRollbackOfServiceAccount checks that pods can still be created after a rollback has deleted their account.
 func TestChartRollbackOfServiceAccount(t *testing.T) {
+	t.Parallel()
 	for name, ns := range map[string]string{"Helm3": "account-helm-3", "Helm4": "account-helm-4"} {
 		t.Run(name, func(t *testing.T) {
 			inParallel(t, 1)
