@@ -27,7 +27,11 @@ func mockEC2(t *testing.T, addresses ...string) map[string]string {
 		}
 		fmt.Fprintf(&instances, "<item><instanceId>i-%d</instanceId>%s</item>", i, address)
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") == "" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
 		fmt.Fprintf(w, "<DescribeInstancesResponse><reservationSet><item><reservationId>r-0</reservationId>"+
 			"<instancesSet>%s</instancesSet></item></reservationSet></DescribeInstancesResponse>", &instances)
 	}))
@@ -73,7 +77,7 @@ func TestOnlyProblemsReachStderr(t *testing.T) {
 	}
 }
 
-// With static keys, the provider only logs that it cannot load its configuration, and fails later for another reason.
+// With static keys, the provider only logs that it cannot load its configuration, and then sends an unsigned request.
 func TestErrorIncludesTheLoggedCause(t *testing.T) {
 	isolateAWS(t)
 	t.Setenv("AWS_PROFILE", "misspelt")
