@@ -98,6 +98,7 @@ func lifeFromSRV(t *testing.T) {
 		apply(3, manual.service, kept, manual.etcdFlags)
 	})
 	wantNoInitContainers(t, ns)
+	manual.elsewhere("apply", "wait") // TestExampleManifest
 	manual.complete(t)
 }
 

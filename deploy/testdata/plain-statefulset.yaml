@@ -1,0 +1,47 @@
+# kubernetes/example.yaml before the steps of docs/add-to-statefulset.md. The test fills in ETCD-IMAGE.
+apiVersion: v1
+kind: Service
+metadata: {name: etcd}
+spec:
+  selector: {app.kubernetes.io/name: etcd}
+  ports:
+  - {name: peer, port: 2380}
+  - {name: etcd-client, port: 2379}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: etcd}
+spec:
+  serviceName: etcd
+  replicas: 3
+  selector:
+    matchLabels: {app.kubernetes.io/name: etcd}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: etcd}
+    spec:
+      enableServiceLinks: false
+      securityContext: {fsGroup: 65532}
+      containers:
+      - name: etcd
+        image: ETCD-IMAGE
+        args:
+        - --data-dir=/data/etcd
+        - --listen-peer-urls=http://0.0.0.0:2380
+        - --listen-client-urls=http://0.0.0.0:2379
+        securityContext:
+          runAsUser: 65532
+          runAsNonRoot: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          seccompProfile: {type: RuntimeDefault}
+        resources:
+          requests: {cpu: 100m, memory: 256Mi}
+        volumeMounts:
+        - {name: data, mountPath: /data}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec:
+      accessModes: [ReadWriteOnce]
+      resources:
+        requests: {storage: 8Gi}
