@@ -33,23 +33,7 @@ func bind(ctx context.Context, raw string, listen BindFunc, m *peertls.Checker) 
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers on %s: %w", u.Addr(), err)
 	}
-	if tcp, ok := l.(*net.TCPListener); ok {
-		return shutdownListener{tcp}, nil
-	}
-	return l, nil
-}
-
-// shutdownListener frees its address when it is closed, even if another process still has the socket. A child
-// that this process is starting has a copy of every descriptor until its exec. Closing only this copy
-// would leave the socket listening, and an etcd that starts next could not bind the address.
-type shutdownListener struct{ *net.TCPListener }
-
-func (l shutdownListener) Close() error {
-	if raw, err := l.SyscallConn(); err == nil {
-		// Close reports a listener that is closed already. Only Linux can shut a listening socket down.
-		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
-	}
-	return l.TCPListener.Close()
+	return withShutdown(l), nil
 }
 
 // ListenError reports that a listen address cannot be used now, because another process uses it or
