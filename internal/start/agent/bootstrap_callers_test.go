@@ -3,7 +3,9 @@ package agent
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +24,7 @@ type calledNode struct {
 	bare
 	address        lateAddress
 	stopConnecting context.CancelFunc
+	calledByIP     atomic.Bool // the caller knows the node by its IP address, and not by its peer URL
 }
 
 func newCalledNode(t *testing.T) *calledNode {
@@ -36,6 +39,10 @@ func newCalledNode(t *testing.T) *calledNode {
 	t.Cleanup(connecting.Wait)
 	connecting.Go(func() {
 		for sleep.For(ctx, 100*time.Millisecond) == nil {
+			req := req.Clone(ctx)
+			if !n.calledByIP.Load() {
+				req.Host = strings.TrimPrefix(n.peerURL("m1"), "http://")
+			}
 			if resp, err := transport.RoundTrip(req); err == nil {
 				assert.NoError(t, resp.Body.Close())
 			}
@@ -94,6 +101,10 @@ func TestBootstrapAwaitsTheAnswerOfACaller(t *testing.T) {
 		"it does not list this node": func(t *testing.T, n *calledNode) {
 			n.serves(t, fakeEtcd("a", func() []listed { return n.started(4) }))
 			assert.Equal(t, Seeded, n.start(t).ok().Action)
+		},
+		"it calls a reused address, and never answers": func(t *testing.T, n *calledNode) {
+			n.calledByIP.Store(true)
+			assert.Equal(t, Seeded, n.start(t, limit(time.Minute)).ok().Action)
 		},
 		"this node may not join": func(t *testing.T, n *calledNode) {
 			assert.Equal(t, Seeded, n.start(t, ifRunning(decision.Refuse)).ok().Action)

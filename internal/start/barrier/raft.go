@@ -15,6 +15,9 @@ const raftPath = "/raft"
 // maxRaftClients limits what unknown clients can make this agent remember.
 const maxRaftClients = 4 * MaxMembers
 
+// maxCalledHosts limits how many Host headers are remembered for one caller.
+const maxCalledHosts = 8
+
 // Caller is an etcd that has connected to this process in order to reach a member. That proves that
 // the member's URL leads here.
 type Caller struct {
@@ -22,6 +25,9 @@ type Caller struct {
 	// PeerURLs are the caller's own URLs, as it reports them. A joining etcd with an empty database
 	// knows its peers only by these.
 	PeerURLs []string
+	// CalledHosts are the Host headers of its requests. etcd takes them from the peer URLs that its member list
+	// contains for the called member.
+	CalledHosts []string
 	// LastRequestAt is the time of its last request, since boot.
 	LastRequestAt time.Duration
 	// LongestGap is the longest time between two of its requests so far.
@@ -39,11 +45,11 @@ func (s *server) serveRaft(w http.ResponseWriter, r *http.Request) {
 	held := time.After(raftHoldTime)
 	findings, err := s.checkClient(r, quickCheckTime)
 	if err != nil {
-		s.onRaftRequest(r.Header, true)
+		s.onRaftRequest(r, true)
 		findings, err = s.checkClient(r, raftHoldTime)
 	}
 	if err == nil && len(findings) == 0 {
-		s.onRaftRequest(r.Header, false)
+		s.onRaftRequest(r, false)
 	}
 	if r.TLS != nil {
 		s.hold(r, held)
@@ -68,7 +74,8 @@ func (s *server) hold(r *http.Request, until <-chan time.Time) {
 }
 
 // recordRaftRequest records the caller. An unverified request does not replace a verified one.
-func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
+func (b *Barrier) recordRaftRequest(r *http.Request, unverified bool) {
+	h := r.Header
 	c := Caller{From: headerID(h, "X-Server-From"), To: headerID(h, "X-Raft-To"), Cluster: headerID(h, "X-Etcd-Cluster-Id")}
 	if !validID(c.From) || !validID(c.To) || !validID(c.Cluster) {
 		return
@@ -90,6 +97,10 @@ func (b *Barrier) recordRaftRequest(h http.Header, unverified bool) {
 	}
 	if known {
 		c.LongestGap = max(last.LongestGap, c.LastRequestAt-last.LastRequestAt)
+	}
+	c.CalledHosts = last.CalledHosts
+	if host := sanitize(r.Host); !slices.Contains(c.CalledHosts, host) && len(c.CalledHosts) < maxCalledHosts {
+		c.CalledHosts = append(slices.Clip(c.CalledHosts), host)
 	}
 	b.raftClients[key] = c
 	if !known || last.Unverified != unverified {

@@ -64,7 +64,7 @@ type server struct {
 	snapshot      func() (*os.File, error) // nil: this agent serves no snapshot
 	answer        answerFunc
 	onRefusal     func(c announcement, known bool, reason refusal)
-	onRaftRequest func(h http.Header, unverified bool) // is called for each request of an etcd
+	onRaftRequest func(r *http.Request, unverified bool) // is called for each request of an etcd
 	listeners     []net.Listener
 	done          sync.WaitGroup
 }
@@ -74,7 +74,7 @@ func serve(
 	ctx context.Context, urls []string, listen BindFunc, checker *peertls.Checker,
 	snapshot func() (*os.File, error), answer answerFunc,
 	onRefusal func(c announcement, known bool, reason refusal),
-	onRaftRequest func(h http.Header, unverified bool), z *zap.Logger,
+	onRaftRequest func(r *http.Request, unverified bool), z *zap.Logger,
 ) (*server, error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx)) // Only close stops the server.
 	s := &server{
