@@ -75,6 +75,19 @@ promotion_stops_with_failed_etcd() {
 	until_ok 30 "the end of all jobs after a failed start" promotion_has_no_jobs
 }
 
+# promotion_stops_with_failed_dependency: etcd never leaves the state inactive if etcdinit.service fails.
+promotion_stops_with_failed_dependency() {
+	quietly $promotion_host 'systemctl stop etcd'
+	promotion_drop_in etcdinit Restart=no ExecStartPre=/bin/false
+	! on $promotion_host systemctl start etcd 2>/dev/null || fail "the start has not failed"
+	until_ok 30 "the end of all jobs after a failed dependency" promotion_has_no_jobs
+
+	promotion_drop_in etcdinit
+	quietly $promotion_host 'systemctl start etcd'
+	promotion_follows "a start after a failed dependency"
+	step "promotion: it stops waiting if a dependency of etcd fails"
+}
+
 # promotion_hangs: restart etcd with a promotion that never finishes. The next promotion works.
 promotion_hangs() {
 	quietly $promotion_host 'touch /run/hang; systemctl reset-failed; systemctl restart etcd'
@@ -116,6 +129,7 @@ promotion() {
 	install -D -m 0644 deploy/systemd/oneshot/etcd.conf "$drop_in"
 	quietly $promotion_host 'systemctl enable etcdinit'
 	promotion_keeps_restart_delay oneshot
+	promotion_stops_with_failed_dependency
 	quietly $promotion_host 'systemctl stop etcd; systemctl disable etcdinit'
 
 	own_lines ini 1 | sed 's|/usr/local/bin/|/usr/bin/|' >"$drop_in"
