@@ -327,7 +327,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 
 	sh_on "${machines[1]}" "$request"
 	until_ok 180 "the check of the snapshot" shows "${machines[1]}" progress "ready to restore $snapshot.keep"
-	rewritten "${machines[1]}" sh_on "${machines[1]}" "$(commands remove-request)"
+	rewritten "${machines[1]}" sh_on "${machines[1]}" "$(commands cancel)"
 	has discarded
 
 	sh_on "$first" "$request"
