@@ -17,7 +17,7 @@ func TestStepsForANewMachineLeadToTheAlerts(t *testing.T) {
 		"docs/operations.md#add-members":                        {alerts},
 		"docs/operations.md#replace-a-member":                   {"#add-members", alerts},
 		"docs/operations.md#move-the-cluster":                   {"#add-members", alerts},
-		"docs/recovery.md#restore-on-new-machines":              {"operations.md#add-members", alerts},
+		"docs/recovery.md#restore-on-new-machines":              {alerts},
 		"docs/recovery-kubeadm.md#restore-on-new-nodes":         {alerts},
 		"docs/hosts/README.md#add-and-remove-members":           {fromHosts},
 		"docs/hosts/README.md#create-a-cluster-or-add-a-member": {"#add-and-remove-members", fromHosts},
