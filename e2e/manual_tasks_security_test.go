@@ -47,7 +47,8 @@ func (a *admin) installCertificates() {
 }
 
 func (a *admin) changeCA() {
-	steps := a.read(operationsPage + "#rotate-certificates")
+	steps := a.read(operationsPage + "#replace-the-ca")
+	renew := steps.Follow("#rotate-certificates").Block("renew")
 	a.run("openssl req -x509 -newkey rsa:2048 -noenc -days 999 -subj /CN=new -keyout new-ca.key -out new-ca.crt", a.desk)
 	a.copyFiles("new-ca.crt", a.desk, a.members...)
 	a.run(steps.Block("trust"), a.members...)
@@ -56,11 +57,11 @@ func (a *admin) changeCA() {
 	// At first, the reader forgets the new key. That must not damage any certificate.
 	a.run("cp new-ca.crt ca.crt", a.desk)
 	before := a.run("cat *.crt", a.desk)
-	require.NotZero(a.t, a.try(steps.Block("renew"), a.desk).Status)
+	require.NotZero(a.t, a.try(renew, a.desk).Status)
 	require.Equal(a.t, before, a.run("cat *.crt", a.desk))
 
 	a.run("cp new-ca.key ca.key", a.desk)
-	a.run(steps.Block("renew"), a.desk)
+	a.run(renew, a.desk)
 	require.Greater(a.t, a.daysLeft("new-ca.crt"), 365)
 	a.installCertificates()
 

@@ -15,7 +15,7 @@ func TestStepsForANewMachineLeadToTheAlerts(t *testing.T) {
 	const fromDeploy = "../../docs/install-systemd.md#alerts"
 	for procedure, path := range map[string][]string{
 		"docs/operations.md#add-members":                        {alerts},
-		"docs/operations.md#replace-a-member":                   {"#add-members", alerts},
+		"docs/operations.md#replace-a-member":                   {alerts},
 		"docs/operations.md#move-the-cluster":                   {"#add-members", alerts},
 		"docs/recovery.md#restore-on-new-machines":              {alerts},
 		"docs/recovery-kubeadm.md#restore-on-new-nodes":         {alerts},
@@ -34,7 +34,6 @@ func TestStepsForANewMachineLeadToTheAlerts(t *testing.T) {
 			assert.Contains(t, section.Block("metrics"), "snapshot.prom")
 		})
 	}
-	// The replacement takes only some of the linked steps.
-	assert.Contains(t, pagetest.ReadSection(t, "docs/operations.md#replace-a-member").Text, "step 7 of [Add members]")
+	// Other pages refer to this step by its number.
 	assert.Regexp(t, `(?s)\n7\. .*#alerts`, pagetest.ReadSection(t, "docs/operations.md#add-members").Text)
 }
