@@ -5,7 +5,7 @@ import (
 	"unicode"
 )
 
-const credentialProcess = "credential_process"
+const credentialProcess = "credential_process" //nolint:gosec // This is a name, and not a secret.
 
 // wrappedValue collects a value of an AWS file that may span several lines.
 type wrappedValue struct {

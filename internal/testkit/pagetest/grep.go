@@ -8,9 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // Snapshot is the value that WantGrepMatch substitutes for $SNAPSHOT in a pattern.
@@ -43,8 +40,11 @@ func Greps(tb testing.TB) []Grep {
 		}
 		return err
 	}
-	require.NoError(tb, fs.WalkDir(root, "docs", visit))
-	require.NoError(tb, fs.WalkDir(root, "deploy", visit))
+	for _, dir := range []string{"docs", "deploy"} {
+		if err := fs.WalkDir(root, dir, visit); err != nil {
+			tb.Fatal(err)
+		}
+	}
 	return greps
 }
 
@@ -65,21 +65,29 @@ func WantGrepMatch(tb testing.TB, pattern, message string) {
 		case !strings.Contains(grep.Options, "E"): // These characters are literal in a basic regular expression.
 			expression = regexp.MustCompile(`[|()+?{}]`).ReplaceAllString(expression, `\$0`)
 		}
-		assert.Regexp(tb, expression, message, "%s greps for this message", grep.File)
+		if !regexp.MustCompile(expression).MatchString(message) {
+			tb.Errorf("%s greps for %q, which does not match the message %q", grep.File, pattern, message)
+		}
 	}
-	assert.True(tb, found, "no page or alert greps for %q", pattern)
+	if !found {
+		tb.Errorf("no page or alert greps for %q", pattern)
+	}
 }
 
 // moduleRoot returns the nearest directory at or above the working directory that contains go.mod.
 func moduleRoot(tb testing.TB) string {
 	tb.Helper()
 	dir, err := os.Getwd()
-	require.NoError(tb, err)
+	if err != nil {
+		tb.Fatal(err)
+	}
 	for {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
 			return dir
 		}
-		require.NotEqual(tb, filepath.Dir(dir), dir, "the test is not running in a Go module")
+		if filepath.Dir(dir) == dir {
+			tb.Fatal("the test is not running in a Go module")
+		}
 		dir = filepath.Dir(dir)
 	}
 }
