@@ -27,7 +27,7 @@ const (
 	pauseSection       = "Pause the cluster"
 	quotaSection       = "A full quota"
 	goBackSection      = "The cluster has bad data"
-	giveUpSection      = "Give up a restore in place"
+	giveUpSection      = "Cancel a restore in place"
 	recoverySection    = "The quorum is lost"
 	emptyVolumeSection = "Give a member an empty volume"
 	lossSection        = "Only snapshots are left"
