@@ -7,7 +7,9 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/testkit/poll"
 )
 
 // fakeEtcdScript records how it was started and stopped in its working directory.
@@ -95,4 +98,33 @@ func TestSignalIsNoFailureOfTheTemporaryEtcd(t *testing.T) {
 
 	assert.ErrorIs(t, err, signal)
 	assert.FileExists(t, filepath.Join(dir, "terminated"))
+}
+
+// An orphaned etcd would keep its copy of the data open, and hold that disk space, after the next run has deleted it.
+func TestTemporaryEtcdDiesWithAKilledRun(t *testing.T) {
+	t.Parallel()
+	const dirVariable = "RECOVERY_TEST_KILLED_RUN"
+	if dir := os.Getenv(dirVariable); dir != "" { // This process is the run that will be killed.
+		var r newestDisk
+		r.Node.Etcd = new(etcdconf.Config)
+		r.Quorum.EtcdPath = filepath.Join(dir, "etcd")
+		require.NoError(t, r.runTemporaryEtcd(t.Context(), filepath.Join(dir, "data"), 1))
+		return
+	}
+	dir := filepath.Dir(writeScript(t, "echo $$ >pid.new; mv pid.new pid; exec sleep 600"))
+	run := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	run.Env = append(os.Environ(), dirVariable+"="+dir, "TMPDIR="+dir)
+	require.NoError(t, run.Start())
+	poll.Until(t, "the temporary etcd has not started", func() bool { return exists(filepath.Join(dir, "pid")) })
+	pid := strings.TrimSpace(readText(t, dir, "pid"))
+	running := func() bool {
+		_, err := os.Readlink("/proc/" + pid + "/cwd") // This also fails for a zombie.
+		return err == nil
+	}
+	require.True(t, running())
+
+	require.NoError(t, run.Process.Kill())
+
+	require.Error(t, run.Wait())
+	poll.Until(t, "the temporary etcd is still running", func() bool { return !running() })
 }

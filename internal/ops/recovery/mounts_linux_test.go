@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,6 +103,7 @@ func TestMoveDownCommandKeepsTheDataAndTheCommit(t *testing.T) {
 	}
 	command, err := r.moveDownCommand(filepath.Join(r.dataDir, "recovery"))
 	require.NoError(t, err)
+	assert.Contains(t, command, fmt.Sprintf("chown %d:%d ", os.Geteuid(), os.Getegid()), "etcd could not enter a directory of root")
 
 	output, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()
 
