@@ -103,8 +103,10 @@ func TestSignalIsNoFailureOfTheTemporaryEtcd(t *testing.T) {
 // An orphaned etcd would keep its copy of the data open, and hold that disk space, after the next run has deleted it.
 func TestTemporaryEtcdDiesWithAKilledRun(t *testing.T) {
 	t.Parallel()
-	const dirVariable = "RECOVERY_TEST_KILLED_RUN"
-	if dir := os.Getenv(dirVariable); dir != "" { // This process is the run that will be killed.
+	const isChild = "RECOVERY_TEST_KILLED_RUN"
+	if os.Getenv(isChild) != "" { // This process is the run that will be killed.
+		dir, err := os.Getwd()
+		require.NoError(t, err)
 		var r newestDisk
 		r.Node.Etcd = new(etcdconf.Config)
 		r.Quorum.EtcdPath = filepath.Join(dir, "etcd")
@@ -112,8 +114,11 @@ func TestTemporaryEtcdDiesWithAKilledRun(t *testing.T) {
 		return
 	}
 	dir := filepath.Dir(writeScript(t, "echo $$ >pid.new; mv pid.new pid; exec sleep 600"))
-	run := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	run.Env = append(os.Environ(), dirVariable+"="+dir, "TMPDIR="+dir)
+	self, err := os.Executable()
+	require.NoError(t, err)
+	run := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$")
+	run.Dir = dir
+	run.Env = append(os.Environ(), isChild+"=1", "TMPDIR="+dir)
 	require.NoError(t, run.Start())
 	poll.Until(t, "the temporary etcd has not started", func() bool { return exists(filepath.Join(dir, "pid")) })
 	pid := strings.TrimSpace(readText(t, dir, "pid"))
