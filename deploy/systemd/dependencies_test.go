@@ -1,6 +1,7 @@
 package systemd_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,5 +23,17 @@ func TestPromotionStopsWithEtcd(t *testing.T) {
 		unit := lines(t, file)
 		assert.Contains(t, values(unit, "PartOf"), "etcd.service", file)
 		assert.Contains(t, values(unit, "StopPropagatedFrom"), "etcd.service", file)
+	}
+}
+
+// Before a restore, the runbook greps "systemctl cat etcd" to check that etcdinit will run. A comment that matches
+// would pass that check after etcdinit was removed from the commands, and etcd would start empty.
+func TestCommentsDoNotPassTheRestoreCheck(t *testing.T) {
+	const check = `etcdinit (exec|init)|/run/etcdinit`
+	assert.Contains(t, strings.Join(lines(t, "../../docs/recovery.md"), "\n"), "grep -qE '"+check+"'")
+	for _, file := range glob(t, "*/etcd.service", "*/*.conf", "../hosts/autobase.conf", "../hosts/debian.conf", "../hosts/kubespray.conf") {
+		for _, line := range lines(t, file) {
+			assert.NotRegexp(t, `^#.*(`+check+`)`, line, file)
+		}
 	}
 }
