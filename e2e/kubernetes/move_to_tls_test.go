@@ -41,6 +41,8 @@ func TestMoveToTLS(t *testing.T) {
 	save := read(t, recoveryPage).block(t, "run-job") + "\n" + names.Replace(readme.block(t, "move-save"))
 	zsh.refuses(t, ns, save, failureWord) // There is no CronJob yet.
 	zsh.succeeds(t, readme.block(t, "move-prepare"))
+	const uninstallAnotherRelease = "helm() { true; }\n"
+	zsh.refuses(t, ns, uninstallAnotherRelease+save, "must be deleted before its PVCs")
 	snapshot := snapshotName(t, zsh.succeeds(t, save))
 	zsh.succeeds(t, readme.block(t, "move-install"))
 	assert.Contains(t, zsh.succeeds(t, readme.block(t, "move-check")), snapshot)
