@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/discovery"
@@ -32,7 +34,7 @@ func New(source *url.URL, env discovery.Env) (discovery.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	for key := range values {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if key != "peer" {
 			return nil, fmt.Errorf("unknown option %q; known is peer", hosturl.ExcerptName(key))
 		}

@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -127,9 +128,12 @@ func (b *Barrier) Callers(member, cluster string) (list []Caller) {
 	return list
 }
 
-// AllCallers lists every etcd that has sent a request here, for whichever member and cluster.
+// AllCallers lists every etcd that has sent a request here, for whichever member and cluster. The list is
+// sorted, because a wait names the first caller and is logged again whenever its text changes.
 func (b *Barrier) AllCallers() []Caller {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Collect(maps.Values(b.raftClients))
+	return slices.SortedFunc(maps.Values(b.raftClients), func(x, y Caller) int {
+		return cmp.Or(cmp.Compare(x.From, y.From), cmp.Compare(x.To, y.To), cmp.Compare(x.Cluster, y.Cluster))
+	})
 }
