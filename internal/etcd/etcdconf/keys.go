@@ -152,6 +152,17 @@ func variableName(flag string) string {
 	return "ETCD_" + flagname.ToVariable(flag)
 }
 
+// IsSettingVariable reports whether an environment variable is a setting of a known minor. etcd ignores other
+// ETCD_* variables, which images and wrapper scripts use for their own purposes.
+func IsSettingVariable(name string) bool {
+	for _, k := range allKeys() {
+		if k.flagSince > 0 && variableName(k.flag) == name {
+			return true
+		}
+	}
+	return name == variableName("config-file")
+}
+
 // use describes what a setting is for, and in which field it is.
 type use struct {
 	flag, usage string
