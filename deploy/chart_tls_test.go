@@ -96,6 +96,17 @@ func TestChartRejectsTLSChange(t *testing.T) {
 	}
 }
 
+func TestChartTLSCheckIgnoresSidecarPorts(t *testing.T) {
+	t.Parallel()
+	const sidecar = "extraContainers[0].name=proxy,extraContainers[0].image=proxy," +
+		"extraContainers[0].ports[0].name=etcd-server,extraContainers[0].ports[0].containerPort=12380"
+	pod := &podState{values: sidecar, ready: true, revision: currentRevision}
+	live := runningRelease(t, sidecar, pod, pod, pod)
+	mustUpgrade(t, live, "helm", "--set", sidecar)
+	_, err := upgrade(t, live, "helm", "--set", sidecar+","+withTLS)
+	refused(t, err, "is running without TLS")
+}
+
 // Helm may have changed the ConfigMap in an upgrade whose StatefulSet Kubernetes rejected.
 func TestChartAllowsUndoOfFailedTLSChange(t *testing.T) {
 	t.Parallel()
