@@ -3,6 +3,8 @@
 package kubernetes
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,22 +25,75 @@ func writeProductionValues(t *testing.T, s3Endpoint string) {
 	t.Cleanup(func() { must(t, "rm production.yaml") })
 }
 
-// TestMoveToTLS takes the quick start's data to the production values, and then starts over.
-func TestMoveToTLS(t *testing.T) {
-	inManualNamespace(t)
-	const ns = "etcd"
+// quickStart installs the chart in the namespace etcd, writes the greeting, and returns the members.
+func quickStart(t *testing.T) memberList {
+	t.Helper()
 	install := read(t, "docs/install-kubernetes.md")
-	readme := read(t, "deploy/helm/README.md")
-	names := strings.NewReplacer("=NAMESPACE", "="+ns, "=STATEFULSET", "=etcd", "=HELM-RELEASE", "=etcd")
-	s3 := startS3(t)
-	forget(t, ns)
+	forget(t, "etcd")
 	install.run(t, "helm")
 	install.run(t, "greeting")
-	before := members(t, ns, "etcd-0")
+	return members(t, "etcd", "etcd-0")
+}
 
+// withQuickStartNames fills in the placeholders of a block.
+func withQuickStartNames(commands string) string {
+	return strings.NewReplacer("=NAMESPACE", "=etcd", "=STATEFULSET", "=etcd", "=HELM-RELEASE", "=etcd").Replace(commands)
+}
+
+// tempFile writes a file, and returns its path.
+func tempFile(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// TestMoveToTLS follows "Authentication" and "Move to TLS" after the quick start, changes the password, and starts over.
+func TestMoveToTLS(t *testing.T) {
+	inManualNamespace(t)
+	const ns, password, newPassword = "etcd", "first-password", "second-password"
+	readme := read(t, "deploy/helm/README.md")
+	before := quickStart(t)
+
+	createSecret := readme.code(t, "Authentication", "kubectl -n etcd create secret")
+	zsh.succeeds(t, edit(t, createSecret, "FILE", tempFile(t, password+"\n")))
+	helm(t, ns, "upgrade etcd deploy/helm --wait -f "+tempFile(t, readme.snippet(t, "auth-values"))+noPause)
+	needsUser(t, ns, "etcd-0")
+	asRoot := readme.code(t, "Authentication", "--user")
+	etcdctl(t, ns, "etcd-0", edit(t, asRoot, "PASSWORD", password)+" user list")
+
+	moveToTLS(t, readme, before)
+	assert.Equal(t, password, must(t, "cat etcd-secrets/password"))
+
+	changePassword := readme.code(t, "Change or disable authentication", "kubectl -n etcd exec")
+	changePassword = edit(t, changePassword, "PASSWORD", password)
+	zsh.succeeds(t, edit(t, changePassword, "FILE", tempFile(t, newPassword+"\n")))
+	etcdctl(t, ns, "etcd-0", edit(t, asRoot, "PASSWORD", newPassword)+" user list")
+
+	zsh.succeeds(t, withQuickStartNames(readme.block(t, "start-over")))
+	assert.Empty(t, must(t, "kubectl -n %s get statefulset,pvc -o name", ns))
+}
+
+// TestMoveToTLSWithoutAuthentication moves the unchanged quick start, and cleans up after the release is uninstalled.
+func TestMoveToTLSWithoutAuthentication(t *testing.T) {
+	inManualNamespace(t)
+	moveToTLS(t, read(t, "deploy/helm/README.md"), quickStart(t))
+
+	must(t, "helm uninstall etcd --namespace etcd --wait")
+	zsh.succeeds(t, withQuickStartNames(read(t, "docs/install-kubernetes.md").block(t, "clean-up")))
+	assert.Empty(t, must(t, "kubectl get namespace etcd --ignore-not-found -o name"))
+	must(t, "kubectl create namespace etcd") // The test's own cleanup deletes it.
+}
+
+// moveToTLS takes the quick start's data to the production values. It then logs in with the password in etcd-secrets.
+func moveToTLS(t *testing.T, readme *page, before memberList) {
+	t.Helper()
+	const ns = "etcd"
+	s3 := startS3(t)
 	createProductionSecrets(t, readme)
+	zsh.succeeds(t, readme.block(t, "move-password"))
 	writeProductionValues(t, s3.EndpointURL().String())
-	save := read(t, recoveryPage).block(t, "run-job") + "\n" + names.Replace(readme.block(t, "move-save"))
+	save := read(t, recoveryPage).block(t, "run-job") + "\n" + withQuickStartNames(readme.block(t, "move-save"))
 	zsh.refuses(t, ns, save, failureWord) // There is no CronJob yet.
 	zsh.succeeds(t, readme.block(t, "move-prepare"))
 	const uninstallAnotherRelease = "helm() { true; }\n"
@@ -54,7 +109,5 @@ func TestMoveToTLS(t *testing.T) {
 	assert.Equal(t, "hello", string(greeting.Kvs[0].Value))
 	assert.NotEqual(t, before.Header.ClusterID, greeting.Header.ClusterId)
 	closed(t)
-
-	zsh.succeeds(t, names.Replace(readme.block(t, "start-over")))
-	assert.Empty(t, must(t, "kubectl -n %s get statefulset,pvc -o name", ns))
+	must(t, `kubectl -n etcd get secret etcd-jwt -o jsonpath='{.data.key\.pem}' | base64 -d | cmp - etcd-secrets/key.pem`)
 }
