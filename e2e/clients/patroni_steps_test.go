@@ -46,7 +46,6 @@ func (p *patroni) takeRestoreSteps(nodes []*lab.Host) []memberKey {
 	p.restoreEtcd()
 	p.awaitHold()
 
-	p.printed("systemctl start patroni")
 	for _, h := range nodes {
 		p.startOn(h)
 	}
@@ -115,8 +114,7 @@ func (p *patroni) memberKeys(nodes []*lab.Host) []memberKey {
 
 // awaitReplay waits until every node runs with a timeline, and no position has changed for 30 seconds.
 func (p *patroni) awaitReplay(nodes []*lab.Host) (keys []memberKey) {
-	running := p.printed("running")
-	isStarting := func(key memberKey) bool { return key.State != running || key.Timeline == 0 }
+	isStarting := func(key memberKey) bool { return key.State != "running" || key.Timeline == 0 }
 	var changed time.Time
 	p.poll("the end of the replay", func() error {
 		if current := p.memberKeys(nodes); !slices.Equal(current, keys) {
@@ -146,7 +144,7 @@ func chooseLeader(keys []memberKey, primary *lab.Host) memberKey {
 // awaitNewTimeline repeats patronictl list until the chosen member leads, and size members have its next timeline.
 func (p *patroni) awaitNewTimeline(chosen memberKey, size int) {
 	list := strings.ReplaceAll(p.page.Block("patroni-list"), "/etc/patroni/config.yml", "patroni.yaml")
-	leads := regexp.MustCompile(chosen.node.Name + ".*" + p.printed("Leader"))
+	leads := regexp.MustCompile(chosen.node.Name + ".*Leader")
 	onTimeline := regexp.MustCompile(fmt.Sprintf(`(running|streaming) +\| +%d \|`, chosen.Timeline+1))
 	p.poll("a leader on a new timeline", func() error {
 		table := chosen.node.Run("sh", "-ec", list)

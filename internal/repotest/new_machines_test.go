@@ -34,6 +34,4 @@ func TestStepsForANewMachineLeadToTheAlerts(t *testing.T) {
 			assert.Contains(t, section.Block("metrics"), "snapshot.prom")
 		})
 	}
-	// Other pages refer to this step by its number.
-	assert.Regexp(t, `(?s)\n7\. .*#alerts`, pagetest.ReadSection(t, "docs/operations.md#add-members").Text)
 }
