@@ -6,7 +6,7 @@
 # BUILDER is any image with a shell, Debian's CA file, and the Go version that go.mod names, or a newer one.
 # GOPROXY, GOFLAGS and GONOSUMDB are passed to the Go command: with GOPROXY=file:///modules and
 # a builder that has the modules there, the build needs no network (e2e/docker does this).
-ARG BUILDER=golang:1.26
+ARG BUILDER=golang:1.27
 FROM ${BUILDER} AS build
 ARG GOPROXY
 ARG GOFLAGS
