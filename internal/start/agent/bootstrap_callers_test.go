@@ -21,7 +21,7 @@ import (
 // calledNode is a node with an empty disk whose discovery source lists only itself. Host 4 runs an etcd
 // that keeps connecting to it. The node listens for a limited time, so the tests run in a synctest bubble.
 type calledNode struct {
-	bare
+	listNode
 	address        lateAddress
 	stopConnecting context.CancelFunc
 	calledByIP     atomic.Bool // the caller knows the node by its IP address, and not by its peer URL
@@ -30,7 +30,7 @@ type calledNode struct {
 func newCalledNode(t *testing.T) *calledNode {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	n := &calledNode{bare: bare{newLab(t, 1).node(t, "m1")}, stopConnecting: stop}
+	n := &calledNode{listNode: listNode{newLab(t, 1).node(t, "m1")}, stopConnecting: stop}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.addr(privateIP)+"/raft/stream/message/4", http.NoBody)
 	require.NoError(t, err)
 	req.Header = http.Header{"X-Server-From": {"4"}, "X-Raft-To": {"1"}, "X-Etcd-Cluster-Id": {"a"}, "X-Peerurls": {n.url(4)}}
@@ -89,7 +89,7 @@ func TestBootstrapAwaitsTheAnswerOfACaller(t *testing.T) {
 			wantUnseeded(t, n.node)
 		},
 		"it never answers": func(t *testing.T, n *calledNode) {
-			n.start(t, limit(time.Minute)).refused(exit.Unsafe, "cluster-runs", unanswered, n.url(4))
+			n.start(t, withTimeout(time.Minute)).refused(exit.Unsafe, "cluster-runs", unanswered, n.url(4))
 			wantUnseeded(t, n.node)
 		},
 		"it stops": func(t *testing.T, n *calledNode) {
@@ -104,7 +104,7 @@ func TestBootstrapAwaitsTheAnswerOfACaller(t *testing.T) {
 		},
 		"it calls a reused address, and never answers": func(t *testing.T, n *calledNode) {
 			n.calledByIP.Store(true)
-			assert.Equal(t, Seeded, n.start(t, limit(time.Minute)).ok().Action)
+			assert.Equal(t, Seeded, n.start(t, withTimeout(time.Minute)).ok().Action)
 		},
 		"this node may not join": func(t *testing.T, n *calledNode) {
 			assert.Equal(t, Seeded, n.start(t, ifRunning(decision.Refuse)).ok().Action)

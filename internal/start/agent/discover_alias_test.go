@@ -78,7 +78,7 @@ func TestAliasLookupNeverAnswers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newLab(t, 3).node(t, "m1")
-			cfg := n.config(t, n.advertiseAlias(new(atomic.Bool)), limit(tt.timeout))
+			cfg := n.config(t, n.advertiseAlias(new(atomic.Bool)), withTimeout(tt.timeout))
 			cfg.OnWait = func(progress.Wait) {}
 			synctest.Test(t, func(t *testing.T) {
 				ctx, stop := context.WithCancelCause(t.Context())

@@ -51,7 +51,7 @@ func (e emptyNode) ending(t *testing.T, policy decision.IfRunning) string {
 	}
 	backups := backupOf(t, nodes...)
 	if e.restores {
-		changes = append(changes, from(t, backups))
+		changes = append(changes, restoreFrom(t, backups))
 	}
 	waitsForPeers := func(w progress.Wait) bool {
 		knowsNoPeer := e.listed == 1 && !e.restores

@@ -41,7 +41,7 @@ func TestLateAddress(t *testing.T) {
 			l.ttl = ttl
 			n := l.node(t, "m1")
 			var there atomic.Bool
-			r := n.start(t, limit(labTime), func(c *Config) {
+			r := n.start(t, withTimeout(labTime), func(c *Config) {
 				ip := c.Discovery.SelfIP
 				c.Discovery.SelfIP = netip.Addr{}
 				c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
@@ -61,7 +61,7 @@ func TestLateAddress(t *testing.T) {
 		l := newLab(t, 1)
 		n := l.node(t, "m1")
 		var there atomic.Bool
-		r := n.start(t, limit(labTime), func(c *Config) {
+		r := n.start(t, withTimeout(labTime), func(c *Config) {
 			ip := c.Discovery.SelfIP
 			c.Discovery.SelfIP, c.Discovery.Interface = netip.Addr{}, "late0"
 			c.Discovery.LocalAddrs = func(iface string) ([]netip.Addr, error) {
@@ -88,7 +88,7 @@ func TestLateAddress(t *testing.T) {
 		l.ttl = day
 		n := l.node(t, "m1")
 		l.dns("m1", l.ip(9))
-		r := n.start(t, limit(labTime))
+		r := n.start(t, withTimeout(labTime))
 		wantPrompt(t, r.sees("this node's own record", "none of the discovered peers"), peerset.RecheckAfter(0))
 		l.dns("m1", n.ip)
 		r.ok()
@@ -112,7 +112,7 @@ func TestLateAddress(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			asked := make(chan time.Time, 100)
 			provider := counted{labSource{l, "m1"}, asked}
-			a := newAgent(n.config(t, limit(4*time.Second)))
+			a := newAgent(n.config(t, withTimeout(4*time.Second)))
 			ctx, cancel := sleep.WithTimeout(t.Context(), a.Timeout)
 			defer cancel()
 			deadline, _ := ctx.Deadline()
@@ -160,7 +160,7 @@ func TestSwapped(t *testing.T) {
 	t.Run("it waits", func(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
-		r := n.start(t, alone, called("m2"), limit(labTime))
+		r := n.start(t, alone, called("m2"), withTimeout(labTime))
 		r.sees("this node's own record", `name is "m2"`, "by its addresses it is m1", "--self-name")
 		n.dns("m1", n.lab.ip(1))
 		n.dns("m2", n.ip)
@@ -179,22 +179,22 @@ func TestSwapped(t *testing.T) {
 	t.Run("it is told by name", func(t *testing.T) {
 		t.Parallel()
 		if res := swapped(t).start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfName = "m1" },
-			limit(labTime)).ok(); res.Name != "m1" {
+			withTimeout(labTime)).ok(); res.Name != "m1" {
 			t.Errorf("it is %s", res.Name)
 		}
 	})
 	t.Run("it is told by address", func(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
-		res := n.start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(n.ip) }, limit(labTime)).ok()
+		res := n.start(t, alone, called("m2"), func(c *Config) { c.Discovery.SelfIP = netip.MustParseAddr(n.ip) }, withTimeout(labTime)).ok()
 		if res.Name != "m1" {
 			t.Errorf("it is %s", res.Name)
 		}
 	})
 	t.Run("it has data", func(t *testing.T) {
 		t.Parallel()
-		n := released(t)
-		if res := n.start(t, called("m2"), limit(labTime)).ok(); res.Name != "m1" || res.Action != Kept {
+		n := nodeWithReleasedSeed(t)
+		if res := n.start(t, called("m2"), withTimeout(labTime)).ok(); res.Name != "m1" || res.Action != Kept {
 			t.Errorf("got %+v, want the data of m1 kept", res)
 		}
 	})
@@ -202,7 +202,7 @@ func TestSwapped(t *testing.T) {
 		t.Parallel()
 		l := newLab(t, 2)
 		n := l.node(t, "m1")
-		r := n.start(t, called("m1"), limit(labTime))
+		r := n.start(t, called("m1"), withTimeout(labTime))
 		r.sees("m2")
 		l.dns("m1", l.ip(2))
 		l.dns("m2", n.ip)
@@ -238,7 +238,7 @@ func TestDiscoverWaits(t *testing.T) {
 		}
 	}
 	time.AfterFunc(time.Second, func() { l.dns("m1", n.ip) })
-	found, err := Discover(t.Context(), n.config(t, limit(labTime)).Node, true)
+	found, err := Discover(t.Context(), n.config(t, withTimeout(labTime)).Node, true)
 	if err != nil || found.Self != 0 {
 		t.Errorf("got %+v, %v", found, err)
 	}
@@ -260,7 +260,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 	t.Parallel()
 	swapped := func(t *testing.T) *node {
 		t.Helper()
-		n := released(t)
+		n := nodeWithReleasedSeed(t)
 		n.ttl = day
 		n.dns("m1", n.lab.ip(9))
 		n.dns("m2", n.ip)
@@ -269,7 +269,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 	t.Run("a restart", func(t *testing.T) {
 		t.Parallel()
 		n := swapped(t)
-		r := n.start(t, limit(labTime))
+		r := n.start(t, withTimeout(labTime))
 		wantPrompt(t, r.sees("DNS to name this member"), peerset.RecheckAfter(0))
 		n.dns("m1", n.ip)
 		n.dns("m2", n.lab.ip(2))
@@ -284,7 +284,7 @@ func TestStaleRecordsOfData(t *testing.T) {
 		n := swapped(t)
 		ctx, cancel := context.WithTimeout(t.Context(), labTime)
 		defer cancel()
-		_, err := Check(ctx, n.config(t, limit(2*time.Second)).Node, n.state(t))
+		_, err := Check(ctx, n.config(t, withTimeout(2*time.Second)).Node, n.state(t))
 		exittest.WantRefusal(t, err, exit.Foreign, "foreign-data", "data of: m1")
 		if ctx.Err() != nil {
 			t.Error("--timeout is not obeyed")

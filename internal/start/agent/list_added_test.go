@@ -20,9 +20,9 @@ const (
 )
 
 // newThirdVoter returns the added node, and its cluster's member list.
-func newThirdVoter(t *testing.T) (b bare, members []listed) {
+func newThirdVoter(t *testing.T) (b listNode, members []listed) {
 	t.Helper()
-	b = newBare(t, addedHost, listedHost)
+	b = newListNode(t, addedHost, listedHost)
 	return b, append(b.started(listedHost, unlistedHost), listed{id: addedID, urls: []string{b.url(addedHost)}})
 }
 

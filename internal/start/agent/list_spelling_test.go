@@ -61,10 +61,10 @@ func TestRestoreIgnoresSpelling(t *testing.T) {
 	}{
 		"location":          {},
 		"--size":            {hasSize: true},
-		"named file":        {file: savedName(1)},
+		"named file":        {file: snapshotNameAt(1)},
 		"grown, location":   {grown: true},
 		"grown, --size":     {grown: true, hasSize: true},
-		"grown, named file": {grown: true, file: savedName(1)},
+		"grown, named file": {grown: true, file: snapshotNameAt(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -77,7 +77,7 @@ func TestRestoreIgnoresSpelling(t *testing.T) {
 					list = n.withList(t, []string{"new", "existing", "existing"}[i], nodes[:i+1]...)
 				}
 				n.respell(n)
-				options := []func(*Config){list, from(t, place)}
+				options := []func(*Config){list, restoreFrom(t, place)}
 				if tt.hasSize {
 					options = append(options, givenSize(3))
 				}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
@@ -93,13 +92,13 @@ func (listeningSource) Choose(ctx context.Context, peers restore.Peers) (restore
 
 func TestNoListenerBeforeTheAddress(t *testing.T) {
 	t.Parallel()
-	dir := folderWith(t, 5)
+	dir := locationWithRevisions(t, 5)
 	inPlace := func(c *Config) { c.Restore.Source = listeningSource{c.Restore.Source} }
 	for name, changes := range map[string][]func(*Config){
 		"a bootstrap":        nil,
-		"a restore":          {from(t, dir)},
-		"the boot wait":      {from(t, dir), justBooted().use},
-		"a restore in place": {from(t, dir), inPlace},
+		"a restore":          {restoreFrom(t, dir)},
+		"the boot wait":      {restoreFrom(t, dir), justBooted().use},
+		"a restore in place": {restoreFrom(t, dir), inPlace},
 		"a manual restore":   {func(c *Config) { c.ManualRestore = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,10 +109,6 @@ func TestNoListenerBeforeTheAddress(t *testing.T) {
 			wantUnseeded(t, n)
 		})
 	}
-}
-
-func toleratedMistake(c *Config) {
-	c.Etcd.Objections.Add(etcdconf.Tolerated, configError(exit.ReasonConfiguration, "a mistake", nil))
 }
 
 func TestRefusalComesBeforeTheAddress(t *testing.T) {

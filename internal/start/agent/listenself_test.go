@@ -70,11 +70,11 @@ func TestListenSelfWaitsForItsAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := used(t)
+			n := nodeWithUsedData(t)
 			n.hosts = map[string]string{"m1.example.org": privateIP}
 			up, tunnel := behindTunnel(t, n)
 			change := func(c *Config) { tunnel(c); vary(n, c) }
-			n.start(t, change, limit(time.Millisecond)).refused(exit.Disagree, "listen-address-absent", privateIP, "NAT")
+			n.start(t, change, withTimeout(time.Millisecond)).refused(exit.Disagree, "listen-address-absent", privateIP, "NAT")
 			if res := n.startAs(t, true, change).ok(); res.Action != WouldWait {
 				t.Errorf("a dry run: %s", res.Message)
 			}
@@ -91,21 +91,21 @@ func TestListenSelfWaitsForItsAddress(t *testing.T) {
 // Discovery lacks a member, and the system's resolver does not know this member's name.
 func TestListenSelfUsesAnIncompleteAnswer(t *testing.T) {
 	t.Parallel()
-	n := used(t)
+	n := nodeWithUsedData(t)
 	up, tunnel := behindTunnel(t, n)
 	up.Store(true)
 	n.forget("m3")
-	res := n.start(t, tunnel, limit(time.Millisecond), func(c *Config) { c.Discovery.Size = 3 }).ok()
+	res := n.start(t, tunnel, withTimeout(time.Millisecond), func(c *Config) { c.Discovery.Size = 3 }).ok()
 	assert.Equal(t, []string{"http://" + privateIP + ":2379"}, res.Handoff.ListenClientURLs)
 }
 
 // DNS returns during the wait, and shows that this host is another member's.
 func TestListenSelfChecksAgain(t *testing.T) {
 	t.Parallel()
-	n := used(t)
+	n := nodeWithUsedData(t)
 	_, tunnel := behindTunnel(t, n)
 	n.breakDNS("m1", &discovery.Error{Kind: discovery.Retry, Msg: "no answer"})
-	r := n.start(t, tunnel, byAddr(n.at))
+	r := n.start(t, tunnel, identifiedByAddr(n.currentIP))
 	r.sees("does not resolve")
 	n.dns("m1", n.lab.ip(9))
 	n.dns("m2", n.ip)
@@ -130,7 +130,7 @@ func TestListenSelfBehindNAT(t *testing.T) {
 		t.Errorf("the directory is %s", s.Kind)
 	}
 
-	n = used(t)
+	n = nodeWithUsedData(t)
 	_, tunnel = behindTunnel(t, n)
 	n.flags = nil
 	n.breakDNS("m1", &discovery.Error{Kind: discovery.Retry, Msg: "no answer"})

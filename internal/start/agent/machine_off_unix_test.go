@@ -84,7 +84,7 @@ func TestMachineOff(t *testing.T) {
 			l := newLab(t, tt.size)
 			nodes := l.nodes(t)
 			me, old := nodes[tt.size-1], netip.MustParseAddr(l.ip(99))
-			f := clusterOf(t, nodes[:3], false)
+			f := fakeClusterOf(t, nodes[:3], false)
 			f.Agreeing = 2
 			m := &f.Listed.Members[2]
 			m.IsLearner, m.ClientURLs = tt.learner, nil
@@ -98,14 +98,14 @@ func TestMachineOff(t *testing.T) {
 			if tt.invited {
 				f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
 			}
-			r := me.start(t, joinsAs(o, decision.Replace), limit(time.Minute),
+			r := me.start(t, joinsAs(o, decision.Replace), withTimeout(time.Minute),
 				func(c *Config) { c.EtcdVersion, c.ReplaceAfter = "3.7.3", time.Second })
 			for start := time.Now(); o.removed.Load() == 0; time.Sleep(200 * time.Millisecond) {
 				if time.Since(start) > 40*time.Second {
 					t.Fatalf("nothing was removed; it waits for %+v", r.last())
 				}
 				for _, from := range []string{"1", "2"} { // before it listens, nobody reaches it
-					_ = call(t.Context(), "http://"+l.addr(me.ip), from, clustertest.LearnerID, "http://a:2380")
+					_ = sendRaftRequest(t.Context(), "http://"+l.addr(me.ip), from, clustertest.LearnerID, "http://a:2380")
 				}
 			}
 		})

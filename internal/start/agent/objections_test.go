@@ -21,7 +21,7 @@ func withMistake(severity etcdconf.Severity) func(*Config) {
 func TestMistakeDoesNotStopARestart(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 3).node(t, "m1")
-	n.stock(t, func(int, *seed.Member) {})
+	n.writeStockData(t, func(int, *seed.Member) {})
 	res := n.start(t, withMistake(etcdconf.Misleading)).ok()
 	if res.Action != Kept || !res.Handoff.Restart || !slices.Contains(res.Warnings, mistakeText) {
 		t.Errorf("got %s, %+v, %q; want a kept restart that warns of the mistake", res.Action, res.Handoff, res.Warnings)

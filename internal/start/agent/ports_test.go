@@ -30,7 +30,7 @@ func TestMappedPorts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			n := newLab(t, 2).node(t, "m1")
-			r := n.start(t, limit(labTime), tt.set, func(c *Config) {
+			r := n.start(t, withTimeout(labTime), tt.set, func(c *Config) {
 				c.Discovery.Source, c.Discovery.Registry, c.Quorum = nat, discovery.Registry{"static": static.New}, QuorumNone
 				c.Etcd.ListenPeerURLs = []string{"http://0.0.0.0:2380"}
 			})

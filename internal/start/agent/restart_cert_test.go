@@ -26,7 +26,7 @@ func TestRestartChecksOwnCertificate(t *testing.T) {
 			leaf := certtest.Loopback()
 			leaf.Names = []string{tt.host}
 			files := tt.issuer.Issue(tt.name, leaf)
-			n := used(t)
+			n := nodeWithUsedData(t)
 			n.flags = append(n.flags, etcdFlag("listen-peer-urls", "https://"+n.addr(n.ip)),
 				etcdFlag("peer-cert-file", files.CertFile), etcdFlag("peer-key-file", files.KeyFile), etcdFlag("peer-trusted-ca-file", ca.Path))
 			result := n.start(t, func(c *Config) {

@@ -13,14 +13,14 @@ import (
 func TestRecordsOnASecondNetwork(t *testing.T) {
 	t.Parallel()
 	n := newLab(t, 3).node(t, "m1")
-	n.stock(t, func(i int, m *seed.Member) {
+	n.writeStockData(t, func(i int, m *seed.Member) {
 		m.PeerURLs = []string{"http://" + n.addr(n.lab.ip(11+i))}
 		m.ClientURLs = []string{"http://" + n.lab.ip(11+i) + ":2379"}
 	})
-	n.vote(t)
+	n.recordVote(t)
 	n.flags = append(n.flags, etcdFlag("listen-peer-urls", "http://"+n.addr("0.0.0.0")))
 	startWith := func(second string) *running {
-		return n.start(t, byAddr(n.at), limit(time.Millisecond), func(c *Config) {
+		return n.start(t, identifiedByAddr(n.currentIP), withTimeout(time.Millisecond), func(c *Config) {
 			c.Handoff.ListenSelf = true
 			c.Discovery.LocalAddrs = func(string) ([]netip.Addr, error) {
 				return []netip.Addr{netip.MustParseAddr(n.ip), netip.MustParseAddr(second)}, nil

@@ -74,7 +74,7 @@ func TestPeerSchemeWithoutDiscoveryAnswer(t *testing.T) {
 			for i, peer := range tt.peers {
 				switch ip := n.lab.ip(i + 2); peer {
 				case otherCluster:
-					n.serve(t, ip, n.allStarted(t, "c9"))
+					n.serve(t, ip, n.etcdWithAllStarted(t, "c9"))
 				case slowHTTPS:
 					n.serve(t, ip, delayed(n.listingM1At(t, "https")))
 				default:
@@ -117,7 +117,7 @@ func usedAmong(t *testing.T, size int) *node {
 	n := nodes[0]
 	n.commit(t, labRoster(t, nodes, nil))
 	n.release(t)
-	n.vote(t)
+	n.recordVote(t)
 	return n
 }
 
@@ -134,8 +134,8 @@ func delayed(etcd http.Handler) http.Handler {
 
 func TestPeerSchemeIsRefusedAtEveryEntryPoint(t *testing.T) {
 	t.Parallel()
-	n := used(t)
-	n.othersRun(t, n.listingM1At(t, "http"))
+	n := nodeWithUsedData(t)
+	n.serveAsOtherMembers(t, n.listingM1At(t, "http"))
 	n.enablePeerTLS()
 
 	err := n.verify(t)

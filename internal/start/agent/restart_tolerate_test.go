@@ -53,12 +53,12 @@ func TestFailuresDoNotStopARestart(t *testing.T) {
 		{"another step panics", "the restart check has failed", func(c *Config) {
 			c.CheckSeeding = func(context.Context) error { panic("broken") }
 		}},
-		{"--timeout passes at once", "", limit(time.Nanosecond)},
+		{"--timeout passes at once", "", withTimeout(time.Nanosecond)},
 		{"the report cannot be written", "", func(c *Config) { c.Report = os.DevNull + "/report" }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := used(t)
+			n := nodeWithUsedData(t)
 			env := filepath.Join(t.TempDir(), "env")
 			res := n.start(t, tt.change, func(c *Config) { c.Handoff.EnvFile = env }).ok()
 			if res.Action != Kept || !strings.Contains(strings.Join(res.Warnings, "\n"), tt.warning) {
@@ -74,7 +74,7 @@ func TestFailuresDoNotStopARestart(t *testing.T) {
 // TestUnreadableCertificateDoesNotStopARestart: discovery lacks this node, so its own URL would be asked.
 func TestUnreadableCertificateDoesNotStopARestart(t *testing.T) {
 	t.Parallel()
-	n := used(t)
+	n := nodeWithUsedData(t)
 	n.dns("m1", n.lab.ip(9))
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 	res := n.start(t, func(c *Config) { c.Etcd.PeerTLS = etcdconf.TLS{CertFile: missing, KeyFile: missing} }).ok()
@@ -86,10 +86,10 @@ func TestUnreadableCertificateDoesNotStopARestart(t *testing.T) {
 // TestFailuresLeaveThePeersAsked: a failure of another step does not turn into an unchecked start.
 func TestFailuresLeaveThePeersAsked(t *testing.T) {
 	t.Parallel()
-	for _, change := range []func(*Config){lookupPanics, limit(time.Nanosecond), func(c *Config) { c.Report = os.DevNull + "/report" }} {
-		n := used(t)
+	for _, change := range []func(*Config){lookupPanics, withTimeout(time.Nanosecond), func(c *Config) { c.Report = os.DevNull + "/report" }} {
+		n := nodeWithUsedData(t)
 		n.hosts = map[string]string{"m2.example.org": n.lab.ip(2), "m3.example.org": n.lab.ip(3)}
-		n.othersRun(t, n.allStarted(t, "c9"))
+		n.serveAsOtherMembers(t, n.etcdWithAllStarted(t, "c9"))
 		n.start(t, change).refused(exit.Foreign, "cluster-replaced")
 	}
 }
@@ -99,14 +99,14 @@ func TestPanicHidesNoRefusal(t *testing.T) {
 	t.Parallel()
 	waitPanics := func(c *Config) { c.OnWait = func(progress.Wait) { panic("broken") } }
 
-	moved := used(t)
+	moved := nodeWithUsedData(t)
 	moved.dns("m1", moved.lab.ip(2))
 	moved.dns("m2", moved.ip)
 	_, err := Init(t.Context(), moved.config(t, waitPanics), false)
 	exittest.WantRefusal(t, err, exit.Disagree, "foreign-data")
 
-	removed := used(t)
-	removed.othersRun(t, removed.withoutM1(t, http.StatusGone))
+	removed := nodeWithUsedData(t)
+	removed.serveAsOtherMembers(t, removed.etcdWithoutM1(t, http.StatusGone))
 	_, err = Init(t.Context(), removed.config(t, waitPanics, ifRunning(decision.Join)), false)
 	exittest.WantRefusal(t, err, exit.Foreign, "removed")
 

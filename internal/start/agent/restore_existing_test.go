@@ -14,8 +14,8 @@ func TestStateExistingForbidsARestoreWithASource(t *testing.T) {
 	location := backupOf(t, nodes...)
 	n := nodes[0]
 	n.flags = append(n.flags, etcdFlag("initial-cluster-state", "existing"))
-	n.start(t, from(t, location)).refused(exit.Unsafe, "initial-cluster-state-existing", cause)
+	n.start(t, restoreFrom(t, location)).refused(exit.Unsafe, "initial-cluster-state-existing", cause)
 
-	n.start(t, from(t, location), func(c *Config) { c.IfRunning = decision.Replace }).sees(cause)
+	n.start(t, restoreFrom(t, location), func(c *Config) { c.IfRunning = decision.Replace }).sees(cause)
 	wantUnseeded(t, n)
 }

@@ -14,7 +14,7 @@ func TestManualRestoreNoticesAClusterThatDiscoveryLacks(t *testing.T) {
 	r := n.start(t, ifRunning(decision.Replace), func(c *Config) { c.ManualRestore = true })
 	r.sees("a running cluster or a restore")
 
-	b := bare{n}
+	b := listNode{n}
 	members := b.started(1, 2)
 	members[0].urls = []string{n.peerURL("m1")}
 	b.runs(t, "a", members, 2)

@@ -45,7 +45,7 @@ func (i *interceptor) AddLearner(context.Context, []string) (etcdclient.Member, 
 // intercepted returns an agent that has just asked its peers and its cluster. Its clock stands still.
 func intercepted(t *testing.T) (*agent, *interceptor) {
 	t.Helper()
-	a, f, _ := polling(t)
+	a, f, _ := newPollingAgent(t)
 	f.Agreeing = 2
 	i := &interceptor{Fake: f}
 	a.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return i, nil }
@@ -54,7 +54,7 @@ func intercepted(t *testing.T) (*agent, *interceptor) {
 	a.dirOps.apply = func(*seed.Plan, context.Context, *zap.Logger) error { return i.record("write seed") }
 	a.dirOps.release = func(*seed.State) error { return i.record("release") }
 	a.dirOps.withdraw = func(*seed.State, *zap.Logger) ([]string, error) { return nil, i.record("move seed aside") }
-	a.onDisk(t)
+	a.useEmptyDataDir(t)
 	a.mustPoll(t)
 	a.roundBegan = a.clock()
 	return a, i
@@ -132,7 +132,7 @@ func TestNoWithdrawalFromOldRound(t *testing.T) {
 			return answer
 		}))
 	}
-	cfg := nodes[0].config(t, limit(labTime))
+	cfg := nodes[0].config(t, withTimeout(labTime))
 	cfg.clock = func() time.Duration { return time.Duration(now.Load()) }
 	agreeingRounds := 0
 	cfg.OnWait = func(w progress.Wait) {

@@ -27,7 +27,7 @@ func TestWatcherBesideAGrowingList(t *testing.T) {
 	var list []*running
 	for _, n := range nodes {
 		n.flags = append(n.flags, etcdFlag("name", n.name))
-		list = append(list, n.start(t, byAddr(n.at), func(c *Config) {
+		list = append(list, n.start(t, identifiedByAddr(n.currentIP), func(c *Config) {
 			c.Log = zap.NewNop() // the lock of a log would hide a race
 			c.Discovery.List = peerset.List(members)
 			c.IfRunning = decision.Join
