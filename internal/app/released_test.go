@@ -1,6 +1,8 @@
 package app
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
@@ -8,7 +10,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
 
-// Each command keeps its flags, including hidden ones, and each flag keeps its aliases and variables.
+// Each command keeps its flags, including hidden ones, and each flag keeps its type, aliases and variables.
 // The flags that a command only passes on to etcd are in etcdconf's table of keys.
 func TestReleasedCommandLine(t *testing.T) {
 	program := new(app).cli()
@@ -19,7 +21,7 @@ func commandLineNames(command string, flags []cli.Flag, subcommands []*cli.Comma
 	names := []string{command}
 	for _, f := range flags {
 		flag := command + " --" + f.Names()[0]
-		names = append(names, flag)
+		names = append(names, flag+" <"+flagType(f)+">")
 		for _, alias := range f.Names()[1:] {
 			names = append(names, flag+" -"+alias)
 		}
@@ -33,4 +35,13 @@ func commandLineNames(command string, flags []cli.Flag, subcommands []*cli.Comma
 		}
 	}
 	return names
+}
+
+// flagType returns "duration" for a *cli.DurationFlag, and so on.
+func flagType(f cli.Flag) string {
+	if lenient, ok := f.(*lenientFlag); ok {
+		f = lenient.documentedFlag
+	}
+	name := strings.TrimPrefix(fmt.Sprintf("%T", f), "*cli.")
+	return strings.ToLower(strings.TrimSuffix(name, "Flag"))
 }

@@ -38,7 +38,9 @@ func TestReleasedSourceNames(t *testing.T) {
 		values = append(values, enumeratedValues(file)...)
 		values = append(values, literalNames(name, withoutComments.String())...)
 	}
-	golden.Released(t, "api/released/json.txt", fields)
+	// etcd chooses the names in its own responses, so they are not ours to promise.
+	etcdResponse := regexp.MustCompile(`^(etcdclient\.|barrier\.(etcdVersion|ProbeResult\.readMembers) )`)
+	golden.Released(t, "api/released/json.txt", slices.DeleteFunc(fields, etcdResponse.MatchString))
 	golden.Released(t, "api/released/strings.txt", values)
 }
 
