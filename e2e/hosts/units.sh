@@ -39,7 +39,7 @@ own_etcd() {
 	local n
 	for n in "${machines[@]}"; do
 		install -m 0755 "$tools/etcd-3.5/etcd" "$dir/$n/tree/usr/local/bin/"
-		printf '%s\n' '[Service]' Type=notify RestartSec=10 "$@" >"$dir/$n/tree/etc/systemd/system/etcd.service"
+		printf '%s\n' '[Service]' Type=notify RestartSec=10 "$@" '[Install]' WantedBy=multi-user.target >"$dir/$n/tree/etc/systemd/system/etcd.service"
 	done
 	sh_every 'useradd --system --user-group etcd; install -d -o etcd -g etcd -m 0700 /var/lib/etcd; systemctl daemon-reload'
 }
@@ -140,7 +140,30 @@ with_kubespray() {
 	# kubespray ends each run with the state existing.
 	sh_every 'systemctl start etcd; sed -i s/STATE=new/STATE=existing/ /etc/etcd.env'
 	adopt /etc/etcd.env
+	detach_broken
 	start_over /etc/etcd.env
+}
+
+# detach_broken: a member that waits with an empty disk is detached. Stock etcd must not start there, even at a boot.
+detach_broken() {
+	local n=${machines[2]} id
+	id=$(member_id "$n")
+	sh_on "$n" 'systemctl enable etcd; systemctl stop etcd; rm -r /var/lib/etcd/member; systemctl start --no-block etcd'
+	until_ok 60 "the wait for a replacement" on "$n" sh -c 'systemctl show etcd -P StatusText | grep waiting'
+	sh_on "$n" "$(commands stop-broken)"
+	sh_on "$n" "$(block docs/operations.md detach)"
+	[ "$(on "$n" systemctl show etcd -P ActiveState)" != activating ] || fail "the detached member still waits to join"
+	power_off "$n"
+	boot "$n"
+	until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running
+	sh_on "$n" 'test ! -e /var/lib/etcd/member'
+	[ -z "$(on "$n" find /var/lib/etcdinit /var/lib/prometheus -name '*.prom')" ] || fail "the detached member keeps its last metrics"
+
+	sh_on "$n" 'echo ETCDINIT_REPLACE_AFTER=5s >>/etc/etcd/etcdinit.env'
+	sh_on "$n" "KIND=$kind; $(commands prefix)"
+	healthy
+	[ "$(member_id "$n")" != "$id" ] || fail "the member is back under its old ID"
+	step "$kind: a broken member is detached, and its disk remains empty"
 }
 
 with_autobase() {
