@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// packageScript leaves the user, the directory and the programs that the packages install.
+	// packageScript leaves the user, the directories and the programs that the packages install.
 	packageScript = `id etcd || useradd --system --user-group etcd
 install -d -m 0700 -o etcd -g etcd /var/lib/etcd
+install -d -o etcd -g etcd /var/lib/etcdinit
 ln -sf /usr/local/bin/etcd /usr/local/bin/etcdinit /usr/bin/
 chmod -R a+rX /etc/etcd`
 	asEtcdUser = "setpriv --reuid=etcd --regid=etcd --clear-groups env -C / "
@@ -39,9 +40,13 @@ func exampleUnitCommand(t *testing.T) string {
 	t.Helper()
 	unit, err := os.ReadFile("../deploy/systemd/exec/etcd.service")
 	require.NoError(t, err)
-	lines := regexp.MustCompile(`(?s)\nUser=etcd\n.*\nEnvironment=([^\n]*).*\nExecStart=([^\n]*)`).FindStringSubmatch(string(unit))
+	lines := regexp.MustCompile(`(?s)\nUser=etcd\n.*\nExecStart=([^\n]*)`).FindStringSubmatch(string(unit))
 	require.NotNil(t, lines)
-	return asEtcdUser + lines[1] + " " + lines[2]
+	var variables []string
+	for _, match := range regexp.MustCompile(`(?m)^Environment=(.*)`).FindAllStringSubmatch(string(unit), -1) {
+		variables = append(variables, match[1])
+	}
+	return asEtcdUser + strings.Join(variables, " ") + " " + lines[1]
 }
 
 // wantWholeBlock fails unless one block of the page is the screen. IDs, roles, figures and column widths may differ.

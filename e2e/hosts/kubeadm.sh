@@ -387,6 +387,7 @@ with_kubeadm() {
 		fail "the prefix was applied twice"
 	has before
 	step "$kind: adopted, one node at a time"
+	alerts /etc/kubernetes/manifests/etcd.yaml
 
 	# The first node lists only itself.
 	id=$(member_id $first)

@@ -6,8 +6,8 @@
 #   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm procedures
 #   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
 #
-# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, apt-get for Debian's
-# etcd, and the tools etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
+# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool,
+# apt-get for Debian's etcd and node_exporter, and the tools etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "e2e/hosts: needs root" >&2; exit 20; }
@@ -43,6 +43,8 @@ ran=$dir/ran
 packages=$dir/packages
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
+# shellcheck source=e2e/hosts/alerts.sh
+. e2e/hosts/alerts.sh
 # shellcheck source=e2e/hosts/units.sh
 . e2e/hosts/units.sh
 # shellcheck source=e2e/hosts/kubeadm.sh
@@ -296,6 +298,7 @@ root=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
 lab_root "$root"
 mkdir "$dir/base"
 tar -C "$dir/base" -xpf "$root"
+lab_download prometheus-node-exporter
 tools/packages "$packages" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
 for name in troubleshooting.md operations.md backup.md recovery.md security.md hosts/kubeadm.md design/restore.md examples/exec/etcd.service; do
 	dpkg-deb -c "$packages"/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"

@@ -67,6 +67,8 @@ outdated_list() {
 	local n=${machines[0]} fix='set initial-cluster to'
 	sh_on "$n" "sed -i.current '/^ETCD_INITIAL_CLUSTER=/s/192.0.2.13/192.0.2.99/' /etc/default/etcd; systemctl restart etcd"
 	until_ok 30 "the warning of the outdated list" shows "$n" forecast "$fix"
+	sh_on "$n" "$(alert_command EtcdinitDiskLossRisk)"
+	saw "$fix"
 	sh_on "$n" 'mv /etc/default/etcd.current /etc/default/etcd; systemctl restart etcd'
 	healthy
 	forecast "$n"
@@ -244,6 +246,7 @@ adopt() {
 	done
 	has before
 	step "$kind: adopted, one member at a time"
+	alerts "$1"
 
 	n=${machines[0]}
 	id=$(member_id "$n")

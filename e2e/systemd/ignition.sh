@@ -98,7 +98,7 @@ mount --bind -o ro "$dir/$flatcar/tree/usr" "$dir/$flatcar/tree/usr"
 
 refused $coreos usermod < <(example; echo 'passwd: {users: [{name: etcd, shell: /sbin/nologin}]}')
 refused $flatcar 'read-only file system' < <(example)
-rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d} # what that attempt has written
+rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d,tmpfiles.d} # what that attempt has written
 
 example | ignite $coreos || ignition_fail "fails beside the system's own user etcd"
 example | for_flatcar | ignite $flatcar || ignition_fail "fails with a read-only /usr"
@@ -115,4 +115,5 @@ for n in $coreos $flatcar; do
 done
 [ "$(on $without_user stat -c %U /var/lib/etcd/default/member)" = etcd ] || fail "the new user does not own the data"
 on $without_user getent passwd etcd | grep -q nologin || fail "the new user can log in"
+every test -s /var/lib/etcdinit/etcdinit.prom || fail "a machine has no metrics"
 echo "ci: the Ignition example has booted a cluster, on systems with and without their own user etcd"

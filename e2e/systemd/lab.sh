@@ -146,6 +146,49 @@ until_ok() {
 	done
 }
 
+# install_node_exporter: Debian's package, which lab_download has fetched, on all machines.
+install_node_exporter() {
+	local n
+	for n in "${machines[@]}"; do cp "$dir"/prometheus-node-exporter_*.deb "$dir/$n/tree/srv/"; done
+	every sh -c 'dpkg -i /srv/prometheus-node-exporter_*.deb' >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "node_exporter does not install"; }
+}
+
+# scrape_settings BLOCK: one of the manual's configurations for Prometheus.
+scrape_settings() { sed -n "/<!-- run: $1 -->/,/^ *\`\`\`\$/s/^   //p" docs/install-systemd.md | sed '1,2d; $d'; }
+
+# start_prometheus <SETTINGS: Prometheus with the project's rules, on the first machine.
+start_prometheus() {
+	local root=$dir/${machines[0]}/tree
+	install -D -t "$root/srv/prometheus" deploy/monitoring/etcdinit.rules.yaml
+	cp "$(command -v prometheus)" "$(command -v promtool)" "$root/usr/bin/"
+	{
+		echo 'global: {scrape_interval: 3s, evaluation_interval: 3s}'
+		cat
+	} >"$root/srv/prometheus/prometheus.yml"
+	on "${machines[0]}" systemd-run --quiet --unit=prometheus --working-directory=/srv/prometheus prometheus \
+		--config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=127.0.0.1:9090
+}
+
+# stop_monitoring: end Prometheus and the node_exporters.
+stop_monitoring() {
+	on "${machines[0]}" systemctl stop prometheus
+	every systemctl disable --quiet --now prometheus-node-exporter
+}
+
+# gives QUERY VALUE: Prometheus answers with this value.
+gives() { on "${machines[0]}" promtool query instant http://127.0.0.1:9090 "$1" | tee /dev/stderr | grep -F "=> $2 @"; }
+
+# no_alerts: no alert is pending or firing.
+no_alerts() {
+	local alerts
+	alerts=$(on "${machines[0]}" promtool query instant http://127.0.0.1:9090 ALERTS) || return
+	echo "$alerts"
+	[ -z "$alerts" ]
+}
+
+# all_scraped: the manual's check of the metrics passes.
+all_scraped() { on "${machines[0]}" sh -c "$(block docs/install-systemd.md scraped)"; }
+
 # lab_down: end what was started.
 lab_down() {
 	local n

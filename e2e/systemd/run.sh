@@ -483,6 +483,7 @@ forms() {
 		exec) exposure etcd.service "(exec/etcd.service)" ;;
 		esac
 		[ "$(on 21 stat -c %U:%a /var/lib/etcd)" = etcd:700 ] || fail "$form: /var/lib/etcd is $(on 21 stat -c %U:%a /var/lib/etcd)"
+		quietly 21 'grep ^etcdinit_member /var/lib/etcdinit/etcdinit.prom'
 		full_root_disk $form
 		reboot_without_dns
 		records
