@@ -1,0 +1,166 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	core "k8s.io/api/core/v1"
+)
+
+const (
+	// survivorStartLimit is how long cancel waits for etcd in a pod with data, before it asks whether to go on.
+	survivorStartLimit = 5 * time.Minute
+	// execCheckInterval limits how many ephemeral containers that wait adds to a pod that runs etcdinit exec.
+	execCheckInterval = 10 * time.Second
+)
+
+// cancel is the command cancel. It also continues a cancel that was interrupted after it had removed the task.
+func (c *cluster) cancel(ctx context.Context) error {
+	if err := c.refresh(ctx); err != nil {
+		return err
+	}
+	unfinished := c.task()
+	if !unfinished.exists() && !slices.ContainsFunc(c.pods, needsCancel) {
+		c.user.say("There is no unfinished restore or recovery.")
+		return nil
+	}
+	if err := c.checkPermissions(ctx, taskPermissions()); err != nil {
+		return err
+	}
+	disks, err := c.inspectAll(ctx, c.pods)
+	if err == nil {
+		disks, err = c.confirmTerminatingClaims(ctx, disks)
+	}
+	if err == nil {
+		err = c.guardEmptyVolumes(ctx, disks)
+	}
+	if err != nil {
+		return err
+	}
+	hasReplacedData := c.hasReplacedData(ctx, unfinished)
+	if c.allPodsReady() {
+		if err := c.awaitAvailable(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.replaceTask(ctx, unfinished, additions{}); err != nil {
+		return err
+	}
+	c.user.say("The StatefulSet is as it was.")
+	c.warnOfRolloutUndo()
+	if err := c.restartInOrder(ctx, disks); err != nil {
+		return err
+	}
+	if hasReplacedData || c.hasLeftOldCluster(ctx, unfinished, disks) {
+		c.user.warn("It was too late to cancel, because the members had already replaced their data. Check your keys, compare them with "+
+			"%s, and run %s before you start the clients.", c.commandLine("snapshot", "list"), c.commandLine("snapshot", "save"))
+	}
+	c.user.say("To see when the pods are ready, run %s.", c.commandLine("status"))
+	return nil
+}
+
+// needsCancel reports whether a rollout would not get past the pod, once the template has no task.
+func needsCancel(p *core.Pod) bool {
+	return isHeld(p) || isLive(p) && !isReady(p) && taskOf(&p.Spec).exists()
+}
+
+// guardEmptyVolumes holds the pods that may be empty until restartInOrder releases them. Without the task, such a pod
+// could start a separate cluster while no member with data is running. If there is no such member, the user must agree.
+func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
+	if !slices.ContainsFunc(disks, disk.hasData) {
+		q := question{
+			action: "cancel, although no volume is known to have data",
+			loss:   "nothing now, but clients could then write to an empty cluster",
+		}
+		for _, d := range disks {
+			q.warnings = append(q.warnings, d.String()+".")
+		}
+		q.warnings = append(q.warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
+			"or wait with manual://.")
+		return c.confirm(ctx, q)
+	}
+	for _, d := range disks {
+		if p := c.pod(d.pod); !d.hasData() && isLive(p) && needsCancel(p) {
+			if err := c.hold(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// restartInOrder restarts the pods that still wait with a task: first those with data, and then the others.
+func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
+	for _, d := range filter(disks, disk.hasData) {
+		if p := c.pod(d.pod); needsCancel(p) {
+			if err := c.deletePod(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
+	for _, d := range filter(disks, func(d disk) bool { return d.isIntact() || d.hasCommitted() }) {
+		if err := c.awaitSurvivor(ctx, d.pod); err != nil {
+			return err
+		}
+	}
+	for _, p := range filter(c.pods, needsCancel) {
+		if err := c.deletePod(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitSurvivor waits until etcd runs in a pod with data, or until that pod refuses to start it.
+func (c *cluster) awaitSurvivor(ctx context.Context, pod string) error {
+	deadline := time.Now().Add(survivorStartLimit)
+	var checkedAt time.Time
+	return c.poll(ctx, func() (bool, error) {
+		p := c.pod(pod)
+		switch {
+		case !isLive(p), needsCancel(p) && !runsEtcd(p):
+		case runsEtcd(p):
+			return true, nil
+		case failure(p).needsHuman():
+			c.user.warn("%s: %s", pod, c.describe(ctx, p))
+			return true, nil
+		case c.starter.isExec() && isRunning(p, c.starter.etcd.Name) && time.Since(checkedAt) > execCheckInterval:
+			checkedAt = time.Now()
+			if c.inspect(ctx, p).Kind == diskInUse {
+				return true, nil
+			}
+		}
+		if time.Now().After(deadline) {
+			return true, c.confirm(ctx, question{
+				action: "restart the other pods, although etcd is not running in " + pod,
+				loss:   "nothing now, but a pod with an empty volume could start a separate cluster", warnings: []string{c.describe(ctx, p)},
+			})
+		}
+		c.user.showWait(pod, func() string { return c.describe(ctx, p) })
+		return false, nil
+	})
+}
+
+// hasReplacedData reports whether a pod has printed that it completed the task. A log that cannot be read must not prevent a cancel.
+func (c *cluster) hasReplacedData(ctx context.Context, t task) bool {
+	restored, restoreErr := c.restoredCluster(ctx, t)
+	recovered, recoverErr := c.recoveryResult(ctx, t)
+	if err := cmp.Or(restoreErr, recoverErr); err != nil {
+		c.user.warn("Cannot check whether the members have already replaced their data.")
+	}
+	return restored != "" || recovered != nil
+}
+
+// hasLeftOldCluster reports whether the members completed the task just before they were restarted.
+func (c *cluster) hasLeftOldCluster(ctx context.Context, t task, before []disk) bool {
+	var running []disk
+	for _, d := range before {
+		if t.oldCluster != "" && d.ClusterID == t.oldCluster && !failure(c.pod(d.pod)).needsHuman() {
+			running = append(running, disk{pod: d.pod, Kind: diskInUse})
+		}
+	}
+	id := c.runningClusterID(ctx, running[:min(len(running), 1)])
+	return id != "" && id != t.oldCluster
+}

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	core "k8s.io/api/core/v1"
+)
+
+// inspectLimit ends the wait for a disk that hangs.
+const inspectLimit = 2 * time.Minute
+
+// diskKind is what a member's volume contains. The last three are the values that etcdinit inspect prints.
+type diskKind string
+
+const (
+	// diskUnread says nothing about the volume. Its node may only be cordoned, or its image slow to pull.
+	diskUnread  diskKind = ""
+	diskInUse   diskKind = "in use" // etcd is running on it
+	diskEmpty   diskKind = "empty"
+	diskValid   diskKind = "valid"
+	diskDamaged diskKind = "broken"
+)
+
+// disk is a member's volume. The exported fields are the output of etcdinit inspect.
+type disk struct {
+	Kind      diskKind
+	Reason    string // why the disk is damaged or unread
+	ClusterID string
+	MemberID  string
+	DataDir   string
+	WALDir    string
+	Pending   bool   // etcd cannot start from it before all members have written theirs
+	Rebirth   string // the directory with the new data of a restore or recovery to which the member has committed
+	Record    struct{ Restored *origin }
+
+	pod    string
+	commit *origin // of the data in Rebirth; nil if it is unknown
+}
+
+// origin is where the data of a restored or recovered cluster came from.
+type origin struct {
+	Source   string // the snapshot
+	Revision int64  // before the bump
+	// Rebirth.Of is the old cluster's log. It is zero after a restore to empty volumes.
+	Rebirth struct{ Of logPosition }
+}
+
+type logPosition struct {
+	ClusterID   string
+	Term, Index uint64 // 0 after a restore in place
+}
+
+func (o *origin) isRecovery() bool { return o != nil && o.Rebirth.Of.Index > 0 }
+
+func (d disk) isUnread() bool { return d.Kind == diskUnread }
+
+func (d disk) hasCommitted() bool { return d.Rebirth != "" }
+
+func (d disk) isEmpty() bool { return d.Kind == diskEmpty && !d.hasCommitted() }
+
+// hasData reports whether the volume is known to have data, which may be damaged.
+func (d disk) hasData() bool { return !d.isUnread() && !d.isEmpty() }
+
+// isIntact reports whether etcd can start from the volume.
+func (d disk) isIntact() bool {
+	return d.Kind == diskInUse || d.Kind == diskValid && !d.Pending && !d.hasCommitted()
+}
+
+// String returns a sentence, without its period.
+func (d disk) String() string {
+	switch {
+	case d.isUnread():
+		return "The volume of " + d.pod + " could not be read, and may be intact: " + d.Reason
+	case d.hasCommitted():
+		return d.pod + " has committed to a restore or recovery that did not finish"
+	case d.isEmpty():
+		return "The volume of " + d.pod + " is empty"
+	case d.Kind == diskDamaged:
+		return "The data of " + d.pod + " is damaged: " + d.Reason
+	case d.Pending:
+		return d.pod + " has data of a cluster that has not started"
+	}
+	return "The data of " + d.pod + " is intact"
+}
+
+// inspectAll inspects the volumes of the pods at the same time.
+func (c *cluster) inspectAll(ctx context.Context, pods []*core.Pod) ([]disk, error) {
+	disks := make([]disk, len(pods))
+	var running sync.WaitGroup
+	for i, p := range pods {
+		running.Go(func() { disks[i] = c.inspect(ctx, p) })
+	}
+	running.Wait()
+	return disks, c.refresh(ctx)
+}
+
+// inspect finds out what a pod's volume contains.
+func (c *cluster) inspect(ctx context.Context, p *core.Pod) disk {
+	if runsEtcd(p) {
+		return disk{pod: p.Name, Kind: diskInUse}
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectLimit)
+	defer cancel()
+	d, err := c.runInspect(ctx, p.Name, nil /* adjust */)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("etcdinit inspect did not finish within " + inspectLimit.String())
+	}
+	if err != nil {
+		d = disk{Reason: oneLine(err.Error())}
+	}
+	d.pod = p.Name
+	if d.hasCommitted() {
+		// This fails between the renames that put the new data in place.
+		newData, _ := c.runInspect(ctx, p.Name, d.selectNewData)
+		d.commit = newData.Record.Restored
+	}
+	if d.Kind == diskValid && failure(p) == statusDamaged { // A start checks more than inspect does.
+		d.Kind = diskDamaged
+		d.Reason = c.describe(ctx, p)
+	}
+	return d
+}
+
+// runsEtcd reports whether the pod's status shows that etcd is running. With exec, a running container does not.
+func runsEtcd(p *core.Pod) bool {
+	s := findStarter(&p.Spec)
+	if s == nil || !isLive(p) {
+		return false
+	}
+	if s.isExec() {
+		return isReady(p) && hasProbe(&s.etcd)
+	}
+	return isRunning(p, s.etcd.Name)
+}
+
+func hasProbe(c *core.Container) bool { return c.ReadinessProbe != nil || c.StartupProbe != nil }
+
+func (c *cluster) runInspect(ctx context.Context, pod string, adjust func(*core.Container)) (d disk, err error) {
+	o, err := c.runInPod(ctx, pod, adjust, "inspect", "--output=json")
+	switch {
+	case err != nil:
+		return disk{}, err
+	case o.status == statusInUse:
+		return disk{Kind: diskInUse}, nil
+	case o.status != 0 && o.status != statusDamaged:
+		return disk{}, o.err()
+	}
+	err = o.decode(&d)
+	return d, err
+}
+
+// selectNewData makes an inspect container read the directory of the commit. See seed.RebirthDirs for the layout.
+func (d disk) selectNewData(c *core.Container) {
+	c.Args = []string{"inspect", "--output=json", escapeDollars("--data-dir=" + path.Join(d.Rebirth, "data"))}
+	if d.WALDir != "" && d.WALDir != path.Join(d.DataDir, "member", "wal") {
+		c.Args = append(c.Args, escapeDollars("--wal-dir="+path.Join(d.WALDir, path.Base(d.Rebirth))))
+	}
+	// A variable of etcd could name the old directory.
+	c.Env = slices.DeleteFunc(c.Env, func(e core.EnvVar) bool { return strings.HasPrefix(e.Name, "ETCD_") })
+	c.EnvFrom = nil
+}
+
+// findDisk returns the first disk that matches.
+func findDisk(disks []disk, matches func(disk) bool) (disk, bool) {
+	if i := slices.IndexFunc(disks, matches); i >= 0 {
+		return disks[i], true
+	}
+	return disk{}, false
+}

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// stage is a part of a task that each of some pods must complete.
+type stage struct {
+	task task
+	pods []*core.Pod
+	// mustRepeat selects pods that already have the task, but must run it again. It may be nil.
+	mustRepeat func(*core.Pod) bool
+	// isDone is called only for a pod that has the task, and not again once it has returned true.
+	isDone func(*core.Pod) (bool, error)
+}
+
+// follow restarts the stage's pods as needed, and waits until they have completed it.
+func (c *cluster) follow(ctx context.Context, s stage) error {
+	stale := map[types.UID]bool{}
+	for _, p := range s.pods {
+		// After a failure, the kubelet may not retry for five minutes.
+		stale[p.UID] = failure(p) != 0 || s.mustRepeat != nil && s.mustRepeat(p)
+	}
+	done := map[types.UID]bool{}
+	return c.poll(ctx, func() (bool, error) {
+		if c.task() != s.task {
+			return false, c.taskChangedError()
+		}
+		if !c.isTemplateObserved() {
+			return false, nil
+		}
+		var unfinished []*core.Pod
+		for _, earlier := range s.pods {
+			p := c.pod(earlier.Name)
+			hasTask := isLive(p) && !stale[p.UID] && taskOf(&p.Spec) == s.task
+			if hasTask && !done[p.UID] {
+				var err error
+				if done[p.UID], err = s.isDone(p); err != nil {
+					return false, err
+				}
+			}
+			if hasTask && done[p.UID] {
+				continue
+			}
+			unfinished = append(unfinished, p)
+			if !hasTask || !c.hasCurrentTemplate(p) {
+				if err := c.deletePod(ctx, p); err != nil {
+					return false, err
+				}
+				stale[p.UID] = true
+			}
+		}
+		for _, p := range unfinished {
+			if !stale[p.UID] && failure(p).needsHuman() {
+				return false, c.podFailedError(ctx, p)
+			}
+			c.showWaitForPod(ctx, p)
+		}
+		return len(unfinished) == 0, nil
+	})
+}
+
+func (c *cluster) hasCurrentTemplate(p *core.Pod) bool {
+	return p.Labels[apps.StatefulSetRevisionLabel] == c.set.Status.UpdateRevision
+}
+
+// podFailedError reports a pod that cannot complete the task.
+func (c *cluster) podFailedError(ctx context.Context, p *core.Pod) error {
+	cause := c.describe(ctx, p)
+	if o, err := c.readOutput(ctx, p, c.task().container, recentLogLines); err == nil && o.status != 0 {
+		cause = o.err().Error()
+	}
+	return withHints(p.Name+": "+cause, c.stuckTaskHints(p.Name)...)
+}
+
+// stuckTaskHints lists the ways out of a task that a pod cannot complete.
+func (c *cluster) stuckTaskHints(pod string) []string {
+	return []string{
+		"fix the cause, and run the command again",
+		"if the volume of " + pod + " is damaged or lost, copy it if you can, and first run " + c.commandLine("replace", pod),
+		"to give up, run " + c.commandLine("cancel"),
+	}
+}
+
+// readTaskResult decodes what the pod's task has printed. It returns false if the task has not succeeded yet.
+func (c *cluster) readTaskResult(ctx context.Context, p *core.Pod, result any) (o output, found bool, err error) {
+	container := taskOf(&p.Spec).container
+	if !isLive(p) || !hasSucceeded(p, container) {
+		return output{}, false, nil
+	}
+	o, err = c.readOutput(ctx, p, container, wholeLogLines)
+	if err == nil {
+		err = o.decode(result)
+	}
+	if err != nil {
+		return output{}, false, withHints(fmt.Sprintf("cannot read the result of %s: %v", p.Name, err),
+			"run the command again", "if the log is lost, first delete the pod, but not its PVC")
+	}
+	return o, true, nil
+}
+
+// recentTask returns a task that pods have completed within the last hour, and that the StatefulSet no longer has.
+// A command that is interrupted just after its last change leaves this state. It lasts until the rollout ends.
+func (c *cluster) recentTask() task {
+	if c.task().exists() || !c.mostPodsReady() {
+		return task{}
+	}
+	for _, p := range filter(c.pods, isLive) {
+		t := taskOf(&p.Spec)
+		if hasSucceeded(p, t.container) && time.Since(lastRun(p, t.container).FinishedAt.Time) < time.Hour {
+			return t
+		}
+	}
+	return task{}
+}
+
+// awaitReady waits until all pods are ready after the task.
+func (c *cluster) awaitReady(ctx context.Context, t task) error {
+	return c.follow(ctx, stage{task: t, pods: c.pods, isDone: func(p *core.Pod) (bool, error) { return isReady(p), nil }})
+}
+
+// awaitAvailable waits until all pods have been ready for minReadySeconds. If the template changed earlier,
+// Kubernetes could restart several of them at once.
+func (c *cluster) awaitAvailable(ctx context.Context) error {
+	return c.poll(ctx, func() (bool, error) {
+		if c.allPodsReady() && int(c.set.Status.AvailableReplicas) >= len(c.pods) {
+			return true, nil
+		}
+		for _, p := range c.pods {
+			if !isReady(p) {
+				c.showWaitForPod(ctx, p)
+				return false, nil
+			}
+		}
+		c.user.showWait("minReadySeconds", func() string {
+			return fmt.Sprintf("all pods must have been ready for %d seconds", c.set.Spec.MinReadySeconds)
+		})
+		return false, nil
+	})
+}
+
+// finish removes a task that all pods have completed. problem is what went wrong since then, or nil.
+func (c *cluster) finish(ctx context.Context, t task, problem error) error {
+	if err := cmp.Or(ctx.Err(), c.awaitAvailable(ctx)); err != nil {
+		return err
+	}
+	if err := c.replaceTask(ctx, t, additions{}); err != nil {
+		return errors.Join(err, problem)
+	}
+	c.reportRemoval()
+	if problem != nil {
+		return problem
+	}
+	c.user.say("Check your keys, and start the clients.")
+	return nil
+}
+
+// reportRemoval says what happens after a task has left the template.
+func (c *cluster) reportRemoval() {
+	rollout := "Its pods now restart one at a time."
+	if c.set.Spec.UpdateStrategy.Type == apps.OnDeleteStatefulSetStrategyType {
+		rollout = "Its update strategy is OnDelete, so restart its pods one at a time."
+	}
+	c.user.say("The StatefulSet is as it was. %s", rollout)
+	c.warnOfRolloutUndo()
+}
+
+func (c *cluster) warnOfRolloutUndo() {
+	c.user.say("Do not run kubectl rollout undo, which would bring the request back.")
+}

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// pruneHorizon is longer than a restore takes.
+const pruneHorizon = 24 * time.Hour
+
+// retention has the values of --keep and --keep-for. It errs on the side of pruning: a value that
+// cannot be read counts as the smallest one.
+type retention struct {
+	keep    int           // 0 if it is not set
+	keepFor time.Duration // 0 if it is not set
+}
+
+// couldPrune reports whether a backup during a restore could delete the snapshot.
+func (r retention) couldPrune(files listing, snapshot snapshotFile, now time.Time) bool {
+	i := slices.Index(files.Snapshots, snapshot)
+	if i < 0 || r == (retention{}) { // Other files are never pruned.
+		return false
+	}
+	const savedMeanwhile = 2 // These are the current data before the restore, and the backup itself.
+	isTooMany := len(files.Snapshots)-i+savedMeanwhile > r.keep
+	isTooOld := now.Add(pruneHorizon).Sub(snapshot.Time) > r.keepFor
+	return isTooMany && isTooOld
+}
+
+// pruneWarnings returns a warning if the CronJob could delete the snapshot. The plugin cannot suspend the
+// CronJob, because that would change a field that Helm or a GitOps controller owns.
+func (c *cluster) pruneWarnings(ctx context.Context, b *backupJob, files listing, snapshot snapshotFile) []string {
+	isSuspended := b.cronJob.Spec.Suspend != nil && *b.cronJob.Spec.Suspend
+	if isSuspended || !c.readRetention(ctx, b).couldPrune(files, snapshot, time.Now()) {
+		return nil
+	}
+	return []string{"The next run of the CronJob " + b.cronJob.Name + " could prune this snapshot. To protect it, answer no, copy it to " +
+		snapshot.Name + ".keep in the same location, and restore that copy. You can also suspend the CronJob (with the chart, " +
+		"backup.suspend=true)."}
+}
+
+func (c *cluster) readRetention(ctx context.Context, b *backupJob) (r retention) {
+	if text := c.readJobSetting(ctx, b, "keep"); text != "" {
+		keep, _ := strconv.Atoi(text)
+		r.keep = max(keep, 1)
+	}
+	if text := c.readJobSetting(ctx, b, "keep-for"); text != "" {
+		r.keepFor = max(parseDays(text), time.Nanosecond)
+	}
+	if r == (retention{}) && len(b.container().EnvFrom) > 0 { // A Secret may have the settings.
+		r.keep = 1
+	}
+	return r
+}
+
+// readJobSetting returns the value of a flag of the backup job, "" if it is not set, or "unknown".
+func (c *cluster) readJobSetting(ctx context.Context, b *backupJob, flag string) string {
+	const unknown = "unknown"
+	variable := findVariable(b.container(), variableOf(flag))
+	switch value := flagValue(b.args, flag); {
+	case value != "", variable == nil:
+		return value
+	case variable.ValueFrom == nil:
+		return variable.Value
+	case variable.ValueFrom.ConfigMapKeyRef == nil:
+		return unknown
+	}
+	reference := variable.ValueFrom.ConfigMapKeyRef
+	configMap, err := c.client.CoreV1().ConfigMaps(c.set.Namespace).Get(ctx, reference.Name, meta.GetOptions{})
+	if err != nil {
+		return unknown
+	}
+	return configMap.Data[reference.Key]
+}
+
+// parseDays reads a duration that may begin with a number of days, such as 7d12h. An invalid part counts as 0.
+func parseDays(text string) time.Duration {
+	daysText, rest, hasDays := strings.Cut(text, "d")
+	if !hasDays {
+		daysText, rest = "0", text
+	}
+	days, _ := strconv.ParseUint(daysText, 10, 16)
+	remainder, _ := time.ParseDuration(cmp.Or(rest, "0"))
+	return time.Duration(days)*24*time.Hour + remainder
+}
