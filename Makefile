@@ -21,8 +21,9 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## build a static, stripped bin/etcdinit for this machine
+build: ## build a static, stripped bin/etcdinit and bin/kubectl-etcdinit for this machine
 	tools/compile -o bin/etcdinit ./cmd/etcdinit
+	tools/compile -C cmd/kubectl-etcdinit -o ../../bin/kubectl-etcdinit .
 
 # These are the settings of tools/compile and .ci/run, so that all share one build cache.
 test quick: export CGO_ENABLED ?= 0
@@ -108,7 +109,7 @@ image: ## build the container image IMAGE with the builder image BUILDER; set DO
 	$(DOCKER) build --build-arg BUILDER=$(BUILDER) --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t $(IMAGE) .
 
 .PHONY: release
-release: ## build the release archives, checksums and SBOM in dist/
+release: ## build the release archives, checksums and SBOMs in dist/
 	tools/release
 
 .PHONY: packages
