@@ -23,7 +23,8 @@ import (
 // No test can provoke every field and value, so this one finds their names in the product's source.
 func TestReleasedSourceNames(t *testing.T) {
 	enterRoot(t)
-	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo)/|(^|/)internal/(.*/)?(testkit|\w+test)/|/testdata/|_test\.go$`)
+	// The kubectl plugin has no JSON output. Its structs describe the messages of etcdinit and Kubernetes.
+	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo|cmd/kubectl-etcdinit)/|(^|/)internal/(.*/)?(testkit|\w+test)/|/testdata/|_test\.go$`)
 	var fields, values []string
 	for _, name := range files(t) {
 		if path.Ext(name) != ".go" || notProduct.MatchString(name) {
