@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 )
 
 // TestReplaceWithANewerEtcd: a cluster that is newer than the linked library gets its member back
@@ -15,9 +16,10 @@ import (
 func TestReplaceWithANewerEtcd(t *testing.T) {
 	onlyInMatrix(t)
 	t.Parallel()
+	unknown := etcdversion.OfMinor(etcdversion.NewestMinor + 1).String()
 	for declared, words := range map[string][]string{
 		lab.Prerelease + ".0": {"removed", "copied the database"},
-		"3.9.0":               {"the last minor that this etcdinit knows", "removed", "does not know its database"},
+		unknown + ".0":        {"the last minor that this etcdinit knows", "removed", "does not know its database"},
 	} {
 		t.Run(declared, func(t *testing.T) {
 			c := newCluster(t, shape{size: 3, family: "4"})

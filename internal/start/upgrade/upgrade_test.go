@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/seed"
 )
@@ -76,7 +77,9 @@ func TestRefusalsNameATypedFlag(t *testing.T) {
 }
 
 func TestUntestedWarning(t *testing.T) {
-	for version, want := range map[string]bool{"": false, "3.7.9": false, "3.8.0": false, "3.9.0-alpha.0": true, "3.10.1": true} {
+	newest := etcdversion.OfMinor(etcdversion.NewestMinor).String()
+	next := etcdversion.OfMinor(etcdversion.NewestMinor + 1).String()
+	for version, want := range map[string]bool{"": false, "3.6.9": false, newest + ".0": false, next + ".0-alpha.0": true, "3.100.1": true} {
 		if _, got := UntestedWarning(version); got != want {
 			t.Errorf("UntestedWarning(%q) = %v, want %v", version, got, want)
 		}
