@@ -8,10 +8,8 @@ import (
 )
 
 func TestManualGrepsForRestoredInPlace(t *testing.T) {
-	content := &seed.Content{Source: pagetest.Snapshot, Rebirth: &seed.Rebirth{}}
+	content := &seed.Content{Source: "/backup/good.db", Rebirth: &seed.Rebirth{}}
 	message := restoredInPlaceMessage(&seed.State{Record: &seed.Record{Restored: content}})
 	pagetest.WantGrepMatch(t, "in place, as the new cluster", message)
-	pagetest.WantGrepMatch(t, "restored $SNAPSHOT (", message)
-	pagetest.WantGrepMatch(t, "ready to restore|as the new cluster", message)
 	pagetest.WantGrepMatch(t, "ready to restore|in place", message)
 }

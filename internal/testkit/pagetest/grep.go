@@ -10,9 +10,6 @@ import (
 	"testing"
 )
 
-// Snapshot is the value that WantGrepMatch substitutes for $SNAPSHOT in a pattern.
-const Snapshot = "/backup/good.db"
-
 // Grep is a grep command with a quoted pattern in the manual or in an alert.
 type Grep struct {
 	File    string
@@ -58,7 +55,7 @@ func WantGrepMatch(tb testing.TB, pattern, message string) {
 			continue
 		}
 		found = true
-		expression := strings.ReplaceAll(pattern, "$SNAPSHOT", Snapshot)
+		expression := pattern
 		switch {
 		case strings.Contains(grep.Options, "F"):
 			expression = regexp.QuoteMeta(expression)

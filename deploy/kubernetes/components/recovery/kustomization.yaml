@@ -1,7 +1,7 @@
 # This component recovers a cluster that has lost its quorum, using the surviving volume with the most recent
 # data. It performs only a dry run until you confirm the recovery with the old-cluster and at-least literals.
-# List this component last, so that its containers run first. Follow "The quorum is lost" in
-# docs/recovery-kubernetes.md.
+# List this component last, so that its containers run first. "kubectl etcdinit recover" does not need this
+# component. To use the component instead, follow "Without the plugin" in docs/recovery-kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
