@@ -6,7 +6,7 @@
 # built from the Dockerfile by a real Docker engine (e2e/docker/images.sh).
 #
 # Needs root, containerd, runc, the CNI plugins, openssl, jq, age, zsh, iproute2, for the image dockerd and busybox,
-# and the tools kubernetes, helm, helm-4, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
+# the Git history, and the tools kubernetes, helm, helm-4, etcd-3.5, etcd-3.6 and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -52,11 +52,17 @@ done
 # For the temporary container that deletes old data.
 "$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/recovery-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
 	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm
+# kubectl-etcdinit must work with pods that run v1.16.0, because nobody upgrades during an outage.
+mkdir "$dir/images/v1.16.0"
+git archive beeeace676075ed97f85236f550c25451440ca6c | tar -x -C "$dir/images/v1.16.0"
+"$dir/images/v1.16.0/tools/compile" -buildvcs=false -o "$dir/images/etcdinit" ./cmd/etcdinit
+"$dir/images/archive" localhost/etcdinit:v1.16.0 "$dir/images/v1.16.0.tar" entrypoint:/etcdinit "$dir/images/etcdinit=/etcdinit"
 
 cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"
+CGO_ENABLED=0 go -C cmd/kubectl-etcdinit build -trimpath -o "$dir/bin/kubectl-etcdinit" .
 go test -c -tags kubernetes -o "$dir/bin/tests" ./e2e/kubernetes
 "$cluster" up "$dir"
 for image in "$dir"/images/*.tar; do "$cluster" load "$dir" "$image"; done

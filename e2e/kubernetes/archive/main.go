@@ -3,8 +3,8 @@
 //
 //	archive IMAGE ARCHIVE COMMAND FILE=PATH...
 //
-// COMMAND is what the image runs; each FILE appears in it at the absolute PATH. A FILE of the form
-// link:TARGET makes PATH a symbolic link.
+// COMMAND is what the image runs. In the form entrypoint:COMMAND, it also receives a container's arguments.
+// Each FILE appears in the image at the absolute PATH. A FILE of the form link:TARGET makes PATH a symbolic link.
 package main
 
 import (
@@ -60,10 +60,15 @@ func write(image, archive, command string, files []string) error {
 		return err
 	}
 	id := sha256.Sum256(layer.Bytes())
+	commandField := "Cmd"
+	command, isEntrypoint := strings.CutPrefix(command, "entrypoint:")
+	if isEntrypoint {
+		commandField = "Entrypoint"
+	}
 	config, err := json.Marshal(map[string]any{
 		"architecture": runtime.GOARCH,
 		"os":           "linux",
-		"config":       map[string]any{"Cmd": []string{command}, "Env": []string{"PATH=" + path.Dir(command)}},
+		"config":       map[string]any{commandField: []string{command}, "Env": []string{"PATH=" + path.Dir(command)}},
 		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + hex.EncodeToString(id[:])}},
 	})
 	if err != nil {
