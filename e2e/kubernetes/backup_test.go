@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // everyMinute shortens the schedule of a kustomization.
@@ -187,13 +189,14 @@ transformers: [../parameters]
 	}
 
 	operator := newOperator(t, c)
-	operator.container = "etcd"
 	operator.shell = zsh
 	const partition = `kubectl -n %s patch statefulset etcd -p 'spec: {updateStrategy: {rollingUpdate: {partition: %d}}}'`
 	must(t, partition, ns, 1)
-	zsh.refuses(t, ns, operator.script(t, "back-request-env"), "partition: 0")
+	saved := operator.save(t)
+	assert.Contains(t, operator.refuses(t, operator.plugin("restore --yes "+saved.name)), "partition")
 	must(t, partition, ns, 0)
-	operator.goBack(t, "/backup/etcd")
+	operator.restore(t, saved)
+	assert.Contains(t, operator.run(t, "restore-location"), "=/backup/etcd/\n")
 	operator.deleteOldData(t, 0, dataMount, dataMount+"/data")
 }
 
@@ -212,7 +215,7 @@ func TestDrillChart(t *testing.T) {
 	drill(t, ns, rootPassword, func() {
 		helm(t, ns, "uninstall etcd")
 		destroyMembers(t, ns)
-		helm(t, ns, install+" --set "+read(t, recoveryPage).value(t, reinstallSection, "backup.allowEmpty"))
+		helm(t, ns, install+" --set backup.allowEmpty=false")
 	})
 	needsUser(t, ns, "etcd-0")
 }

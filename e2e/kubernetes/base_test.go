@@ -215,7 +215,10 @@ func TestBase(t *testing.T) {
 		})
 		// The others keep serving.
 		etcdctl(t, "etcd", "etcd-0", "put meanwhile written")
-		read(t, recoveryPage).runIn(t, "etcd", "replace-member")
+		o := newOperator(t, &client{ns: "etcd"})
+		term := startInTerminal(t, o.replaceCommand(t, 2))
+		o.confirm(t, term)
+		term.exits(t, 0)
 		allReady(t, "etcd", 3, 2*time.Minute)
 		same(t, "etcd-2")
 		if got := etcdctl(t, "etcd", "etcd-2", "get meanwhile --print-value-only --consistency=s"); got != "written" {

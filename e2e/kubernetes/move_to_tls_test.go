@@ -93,7 +93,7 @@ func moveToTLS(t *testing.T, readme *page, before memberList) {
 	createProductionSecrets(t, readme)
 	zsh.succeeds(t, readme.block(t, "move-password"))
 	writeProductionValues(t, s3.EndpointURL().String())
-	save := read(t, recoveryPage).block(t, "run-job") + "\n" + withQuickStartNames(readme.block(t, "move-save"))
+	save := withQuickStartNames(readme.block(t, "move-save"))
 	zsh.refuses(t, ns, save, failureWord) // There is no CronJob yet.
 	zsh.succeeds(t, readme.block(t, "move-prepare"))
 	const uninstallAnotherRelease = "helm() { true; }\n"

@@ -77,7 +77,7 @@ func lifeFromSRV(t *testing.T) {
 			return err
 		})
 	})
-	c.recoverOwn(t, func(recovery ...string) { apply(3, append(lines, recovery...)...) })
+	c.recoverOwn(t)
 	c.step(t, "five members", 5, func() {
 		lines = append(lines, manual.login)
 		apply(5, lines...)

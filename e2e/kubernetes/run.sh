@@ -50,7 +50,7 @@ for minor in 3.5 3.6; do
 		"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$(command -v busybox)=/bin/sh" link:/run=/var/run
 done
 # For the temporary container that deletes old data.
-"$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/recovery-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
+"$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/operations-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
 	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm
 # kubectl-etcdinit must work with pods that run v1.16.0, because nobody upgrades during an outage.
 mkdir "$dir/images/v1.16.0"

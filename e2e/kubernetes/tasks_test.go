@@ -24,24 +24,14 @@ import (
 
 // These are headings of the pages on operations and recovery.
 const (
-	pauseSection       = "Pause the cluster"
-	quotaSection       = "A full quota"
-	goBackSection      = "The cluster has bad data"
-	giveUpSection      = "Cancel a restore in place"
-	recoverySection    = "The quorum is lost"
-	emptyVolumeSection = "Give a member an empty volume"
-	lossSection        = "Only snapshots are left"
-	reinstallSection   = "If the StatefulSet is gone"
+	pauseSection         = "Pause the cluster"
+	quotaSection         = "A full quota"
+	reinstallSection     = "If the StatefulSet is gone"
+	withoutPluginSection = "Without the plugin"
 )
 
-const (
-	// smallQuota is a quota, in bytes, that a test fills within a minute. A recovered database has over 16 MiB.
-	smallQuota = 24 << 20
-	// snapshotPlaceholder stands for the chosen snapshot on the page.
-	snapshotPlaceholder = "LOCATION/NAME"
-	// mistakeKey is written after the snapshot to which a test goes back.
-	mistakeKey = "mistake"
-)
+// smallQuota is a quota, in bytes, that a test fills within a minute.
+const smallQuota = 24 << 20
 
 // operator follows the tasks of the pages on operations and recovery.
 type operator struct {
@@ -50,12 +40,9 @@ type operator struct {
 	shell  shell
 
 	statefulSet string
-	container   string // runs etcdinit
 	release     string // is empty without etcdinit's chart
-	parentChart string // the folder of the chart that has etcdinit's as its subchart, or ""
+	chart       string // the folder of the release's chart
 	hasDefrag   bool   // The release has a second CronJob.
-	// choice is the page's line that sets SNAPSHOT and CLUSTER, once the operator has pasted it.
-	choice string
 	// reconnect returns a new client. It is set if the client logs in with a password.
 	reconnect func() *client
 }
@@ -63,27 +50,13 @@ type operator struct {
 func newOperator(t *testing.T, c *client) *operator {
 	t.Helper()
 	manual := read(t, operationsPage, recoveryPage)
-	return &operator{client: c, manual: manual, shell: bash, statefulSet: "etcd", container: "etcdinit"}
+	return &operator{client: c, manual: manual, shell: bash, statefulSet: "etcd", chart: "deploy/helm"}
 }
 
-// inShell returns commands for a shell that has the page's function and variables. It edits only the
-// variables, so a block that names the namespace or the StatefulSet anywhere else fails. For a subchart,
-// it also makes the edits that the page asks for.
-func (o *operator) inShell(t *testing.T, commands string) string {
-	t.Helper()
-	names := strings.NewReplacer("=NAMESPACE", "="+o.ns, "=STATEFULSET", "="+o.statefulSet, "=CRONJOB", "="+o.statefulSet+"-backup",
-		"=HELM-RELEASE", "="+o.release, "CONTAINER=etcdinit", "CONTAINER="+o.container)
-	if o.parentChart != "" {
-		commands = strings.ReplaceAll(commands, "deploy/helm", o.parentChart)
-		commands = regexp.MustCompile(`\b(etcdinit\.restore|backup\.|restoreInPlace\.)`).ReplaceAllString(commands, "etcd.$1")
-	}
-	lines := []string{o.manual.block(t, "back-names"), o.manual.block(t, "run-job"), o.choice, commands}
-	return names.Replace(strings.Join(lines, "\n"))
-}
-
+// script returns a block with the operator's names in place of the page's placeholders.
 func (o *operator) script(t *testing.T, name string) string {
 	t.Helper()
-	return o.inShell(t, o.manual.block(t, name))
+	return strings.NewReplacer("NAMESPACE", o.ns, "STATEFULSET", o.statefulSet).Replace(o.manual.block(t, name))
 }
 
 func (o *operator) podName(n int) string { return fmt.Sprintf("%s-%d", o.statefulSet, n) }
@@ -165,7 +138,7 @@ func (o *operator) fillQuota(t *testing.T, key func() string) {
 	allReady(t, o.ns, 3, 30*time.Second)
 }
 
-// clearQuota runs the page's Job, which must make the cluster writable again.
+// clearQuota runs the page's command, which must make the cluster writable again.
 func (o *operator) clearQuota(t *testing.T) {
 	t.Helper()
 	o.verify(t)
@@ -189,30 +162,9 @@ func (o *operator) pauseAndResume(t *testing.T) {
 	o.verify(t)
 }
 
-func (o *operator) putMistake(t *testing.T) {
-	t.Helper()
-	_, err := o.Put(t.Context(), mistakeKey, "after the snapshot")
-	require.NoError(t, err)
-}
-
-// wantNoMistake checks that the cluster has all keys but that of putMistake.
-func (o *operator) wantNoMistake(t *testing.T) {
-	t.Helper()
-	o.verify(t)
-	got, err := o.Get(t.Context(), mistakeKey)
-	require.NoError(t, err)
-	assert.Empty(t, got.Kvs)
-}
-
 func (o *operator) wantNoTerminatingClaim(t *testing.T) {
 	t.Helper()
 	require.NotContains(t, must(t, "kubectl -n %s get pvc", o.ns), "Terminating")
-}
-
-// save runs the backup's CronJob, and returns the new snapshot's name.
-func (o *operator) save(t *testing.T) string {
-	t.Helper()
-	return snapshotName(t, o.shell.succeeds(t, o.inShell(t, "run_job $BACKUP")))
 }
 
 // snapshotName returns the first snapshot that a log names.
@@ -237,13 +189,13 @@ func (o *operator) suspend(t *testing.T, suspended bool) {
 	if o.hasDefrag {
 		values += "," + setting("defrag.suspend")
 	}
-	helm(t, o.ns, "upgrade "+o.release+" deploy/helm --reuse-values --no-hooks --set "+values)
+	helm(t, o.ns, "upgrade "+o.release+" "+o.chart+" --reuse-values --no-hooks --set "+values)
 }
 
 // upgrade sets values of the chart, and waits for the rollout.
 func (o *operator) upgrade(t *testing.T, values string) {
 	t.Helper()
-	helm(t, o.ns, "upgrade "+o.release+" deploy/helm --reuse-values --set "+values)
+	helm(t, o.ns, "upgrade "+o.release+" "+o.chart+" --reuse-values --set "+values)
 	o.awaitAvailable(t)
 }
 
