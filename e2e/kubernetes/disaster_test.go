@@ -172,7 +172,7 @@ func TestDisastersWithUnusableVolumes(t *testing.T) {
 	o.refuses(t, o.replaceCommand(t, 1)) // This is the only usable data.
 	o.emptyVolume(t, 0)
 	term := startInTerminal(t, o.script(t, "recover"))
-	term.expect(t, "affinity")
+	term.expect(t, "replace "+o.podName(2))
 	term.interrupt(t)
 	o.emptyVolume(t, 2)
 	term = startInTerminal(t, o.script(t, "recover"))

@@ -14,7 +14,7 @@ import (
 // TestRestoreInterrupted makes an operator's mistakes, cancels a restore, and kills another one twice. After each,
 // the cluster has every write, or exactly the snapshot and what was written since.
 func TestRestoreInterrupted(t *testing.T) {
-	firstInParallel(t, 3)
+	inParallel(t, 3)
 	o := installWithBackupClaim(t, "restore-interrupted", 3)
 	saved := o.save(t)
 	spec := o.spec(t)

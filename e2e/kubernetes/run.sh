@@ -62,7 +62,7 @@ cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"
-CGO_ENABLED=0 go -C cmd/kubectl-etcdinit build -trimpath -o "$dir/bin/kubectl-etcdinit" .
+tools/compile -C cmd/kubectl-etcdinit -o "$dir/bin/kubectl-etcdinit" .
 go test -c -tags kubernetes -o "$dir/bin/tests" ./e2e/kubernetes
 "$cluster" up "$dir"
 for image in "$dir"/images/*.tar; do "$cluster" load "$dir" "$image"; done
