@@ -224,7 +224,8 @@ all_disks() {
 
 # lost_quorum: after a power cut, two nodes boot with new disks. The page's commands keep a write that no snapshot has.
 lost_quorum() {
-	local n old newest dry_run neighbour first=${machines[0]}
+	local n old newest dry_run neighbour recovered saved first=${machines[0]}
+	save before-the-power-cut
 	put unsaved
 	power_off "${machines[@]}"
 	for n in "${machines[@]:1}"; do find "$dir/$n/tree/var/lib/etcd" -mindepth 1 -delete; done
@@ -244,6 +245,13 @@ lost_quorum() {
 	# The page runs this in the shell of the dry run, which has its variables.
 	sh_every "$(grep -v '^etcdinit ' <<<"$dry_run"; block "$page" rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")"
 	saw_as_on_page 'now start etcd here'
+	saw_as_on_page 'recovered revision'
+	recovered=$(sed -n 's/^recovered revision \([0-9]*\):.*/\1/p' "$dir/last" | sort -u)
+	on_page 'etcdinit snapshot list'
+	sh_on "$first" "$(grep '^export ' <<<"$dry_run"); etcdinit snapshot list"
+	saved=$(grep -oP " $old +\K[0-9]+" "$dir/last" | sort -n | tail -n 1) || fail "no snapshot of the old cluster is listed"
+	[ "$recovered" -ge "$saved" ] || fail "the recovered revision $recovered is below the snapshot's $saved"
+	[ "$recovered" -lt $((saved + 100)) ] || fail "the recovered revision $recovered includes the bump"
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
