@@ -94,6 +94,9 @@ func TestManualRareTasks(t *testing.T) {
 			{"damaged logs", (*admin).restoreOverDamagedLogs},
 		})
 	})
+	t.Run(addressesSetup.name, func(t *testing.T) {
+		followManual(t, addressesSetup, []manualTask{{"move to DNS", (*admin).moveFromAddressesToDNS}})
+	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
 		followManual(t, existingClusterSetup, []manualTask{
 			{"go back without a quorum", (*admin).goBackWithoutQuorum},
