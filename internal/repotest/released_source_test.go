@@ -24,7 +24,8 @@ import (
 func TestReleasedSourceNames(t *testing.T) {
 	enterRoot(t)
 	// The kubectl plugin has no JSON output. Its structs describe the messages of etcdinit and Kubernetes.
-	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo|cmd/kubectl-etcdinit)/|(^|/)internal/(.*/)?(testkit|\w+test)/|/testdata/|_test\.go$`)
+	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo|cmd/kubectl-etcdinit)/|` +
+		`(^|/)internal/(.*/)?(testkit|\w+test)/|/testdata/|_test\.go$`)
 	var fields, values []string
 	for _, name := range files(t) {
 		if path.Ext(name) != ".go" || notProduct.MatchString(name) {
