@@ -62,8 +62,8 @@ func (k key) isPath() bool {
 
 // keyTable has every setting of each known minor, one per line: the flag, or "!" and the path in
 // the file if there is no flag; the kind, or the allowed texts; the minors that have the flag, and
-// those whose file has the key ("-" for none); the path in the file if it is not the flag. The
-// tests compare it with etcd's own parser and the released servers.
+// those whose file has the key ("-" for none, "3.5-" for all since 3.5); the path in the file if it is
+// not the flag. The tests compare it with etcd's own parser and the released servers.
 //
 //go:embed keys.txt
 var keyTable string
@@ -122,9 +122,13 @@ func parseKeys() map[string]key {
 	return all
 }
 
-// minorRange reads "3.4-3.7". It returns zeros for "-".
+// minorRange reads "3.4-3.7". It returns zeros for "-". An open range such as "3.4-" ends at the newest
+// known minor, because nothing is known about later ones.
 func minorRange(word string) (first, last int) {
 	from, to, _ := strings.Cut(word, "-")
+	if from != "" && to == "" {
+		return etcdversion.Parse(from).Minor(), etcdversion.NewestMinor
+	}
 	return etcdversion.Parse(from).Minor(), etcdversion.Parse(to).Minor()
 }
 

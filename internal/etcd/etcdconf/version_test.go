@@ -1,7 +1,10 @@
 package etcdconf
 
 import (
+	"fmt"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
 )
@@ -12,7 +15,6 @@ func TestTableHasEveryMinor(t *testing.T) {
 			t.Errorf("tablePatches lacks 3.%d", minor)
 		}
 	}
-	if k := allKeys()["data-dir"]; !k.everyMinorHasKey() || k.flagUntil != etcdversion.NewestMinor {
-		t.Errorf("keys.txt has the flag data-dir until 3.%d and the key until 3.%d, want 3.%d", k.flagUntil, k.fileUntil, etcdversion.NewestMinor)
-	}
+	// Without this link, TestTableMatchesNewestParser would be skipped.
+	assert.FileExists(t, fmt.Sprintf("../../../tools/pinned/etcd-parsers/go.3.%d.sum", etcdversion.NewestMinor))
 }
