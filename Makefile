@@ -51,7 +51,7 @@ cover: ## write unit (COVER_UNIT) and e2e (COVER_E2E) test coverage to bin/cover
 	$(GO) tool cover -func bin/cover.out | awk '$$NF == "0.0%" || $$1 == "total:"'
 
 # The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
-GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
+GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|KubectlPluginVerdicts|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
 GENERATORS := $(GENERATORS)|ReleasedChartValues|ReleasedCommandLine|ReleasedMetrics|ReleasedSourceNames
 GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/app/outputs ./internal/etcd/etcdconf \
 	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed \
@@ -84,7 +84,7 @@ fuzz: ## run each fuzz target for FUZZTIME (default 10s)
 	@set -euo pipefail; n=0; log=$$(mktemp); trap 'rm -f "$$log"' EXIT; \
 	while IFS=: read -r file target; do \
 		echo "fuzz: $$target in $$(dirname "$$file")"; \
-		one() { $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "./$$(dirname "$$file")" 2>&1 | tee "$$log"; }; \
+		one() { $(GO) -C "$$(dirname "$$file")" test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) . 2>&1 | tee "$$log"; }; \
 		if ! one; then \
 			if grep -q 'Failing input' "$$log" || ! grep -q '^ *context deadline exceeded$$' "$$log"; then exit 1; fi; \
 			echo "fuzz: $$target again: the end of its time came in the middle of a run, which the Go command takes for a failure"; \

@@ -9,19 +9,20 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-const (
-	// survivorStartLimit is how long cancel waits for etcd in a pod with data, before it asks whether to go on.
-	survivorStartLimit = 5 * time.Minute
-	// execCheckInterval limits how many ephemeral containers that wait adds to a pod that runs etcdinit exec.
-	execCheckInterval = 10 * time.Second
-)
+// execCheckInterval limits how many ephemeral containers cancel adds while it waits for etcd in a pod that runs etcdinit exec.
+const execCheckInterval = 10 * time.Second
 
 // cancel is the command cancel. It also continues a cancel that was interrupted after it had removed the task.
-func (c *cluster) cancel(ctx context.Context) error {
+func (c *cluster) cancel(ctx context.Context) error { return c.cancelTask(ctx, c.task()) }
+
+// cancelTask fails if the StatefulSet has another task by now.
+func (c *cluster) cancelTask(ctx context.Context, unfinished task) error {
 	if err := c.refresh(ctx); err != nil {
 		return err
 	}
-	unfinished := c.task()
+	if c.task() != unfinished {
+		return c.taskChangedError()
+	}
 	if !unfinished.exists() && !slices.ContainsFunc(c.pods, needsCancel) {
 		c.user.say("There is no unfinished restore or recovery.")
 		return nil
@@ -69,20 +70,24 @@ func needsCancel(p *core.Pod) bool {
 // guardEmptyVolumes holds the pods that may be empty until restartInOrder releases them. Without the task, such a pod
 // could start a separate cluster while no member with data is running. If there is no such member, the user must agree.
 func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
-	if !slices.ContainsFunc(disks, disk.hasData) {
+	mayBeEmpty := filter(disks, func(d disk) bool { return !d.hasData() })
+	if len(mayBeEmpty) > 0 && !slices.ContainsFunc(disks, disk.isIntact) {
 		q := question{
-			action: "cancel, although no volume is known to have data",
+			action: "cancel, although no volume is known to have intact data",
 			loss:   "nothing now, but clients could then write to an empty cluster",
 		}
 		for _, d := range disks {
 			q.warnings = append(q.warnings, d.String()+".")
 		}
+		if slices.ContainsFunc(disks, disk.hasCommitted) {
+			q.warnings = append(q.warnings, "A member that has committed cannot start until the procedure is finished.")
+		}
 		q.warnings = append(q.warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
 			"or wait with manual://.")
 		return c.confirm(ctx, q)
 	}
-	for _, d := range disks {
-		if p := c.pod(d.pod); !d.hasData() && isLive(p) && needsCancel(p) {
+	for _, d := range mayBeEmpty {
+		if p := c.pod(d.pod); isLive(p) && needsCancel(p) {
 			if err := c.hold(ctx, p); err != nil {
 				return err
 			}
@@ -115,7 +120,6 @@ func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
 
 // awaitSurvivor waits until etcd runs in a pod with data, or until that pod refuses to start it.
 func (c *cluster) awaitSurvivor(ctx context.Context, pod string) error {
-	deadline := time.Now().Add(survivorStartLimit)
 	var checkedAt time.Time
 	return c.poll(ctx, func() (bool, error) {
 		p := c.pod(pod)
@@ -123,7 +127,7 @@ func (c *cluster) awaitSurvivor(ctx context.Context, pod string) error {
 		case !isLive(p), needsCancel(p) && !runsEtcd(p):
 		case runsEtcd(p):
 			return true, nil
-		case failure(p).needsHuman():
+		case failure(p).needsHuman(), failure(p) == statusWriteFailed:
 			c.user.warn("%s: %s", pod, c.describe(ctx, p))
 			return true, nil
 		case c.starter.isExec() && isRunning(p, c.starter.etcd.Name) && time.Since(checkedAt) > execCheckInterval:
@@ -131,12 +135,6 @@ func (c *cluster) awaitSurvivor(ctx context.Context, pod string) error {
 			if c.inspect(ctx, p).Kind == diskInUse {
 				return true, nil
 			}
-		}
-		if time.Now().After(deadline) {
-			return true, c.confirm(ctx, question{
-				action: "restart the other pods, although etcd is not running in " + pod,
-				loss:   "nothing now, but a pod with an empty volume could start a separate cluster", warnings: []string{c.describe(ctx, p)},
-			})
 		}
 		c.user.showWait(pod, func() string { return c.describe(ctx, p) })
 		return false, nil

@@ -31,8 +31,8 @@ type cluster struct {
 	options options
 
 	contextName string
-	// selection has the flags that select this StatefulSet, for the commands in hints.
-	selection []string
+	// kubeFlags select the context and the namespace, for the commands in hints.
+	kubeFlags []string
 
 	// refresh replaces these three.
 	set     *apps.StatefulSet
@@ -66,11 +66,9 @@ func connect(ctx context.Context, flags *genericclioptions.ConfigFlags, o option
 	if override := cmp.Or(*flags.APIServer, *flags.ClusterName); override != "" {
 		c.contextName += ", with another cluster from --server or --cluster"
 	}
-	for _, flag := range [][2]string{
-		{"-n", namespace}, {"--context", *flags.Context}, {"--kubeconfig", *flags.KubeConfig}, {"--statefulset", o.statefulSet},
-	} {
+	for _, flag := range [][2]string{{"-n", namespace}, {"--context", *flags.Context}, {"--kubeconfig", *flags.KubeConfig}} {
 		if name, value := flag[0], flag[1]; value != "" {
-			c.selection = append(c.selection, name, shellWord(value))
+			c.kubeFlags = append(c.kubeFlags, name, shellWord(value))
 		}
 	}
 	c.set, err = findStatefulSet(ctx, client, namespace, o.statefulSet)
@@ -180,7 +178,10 @@ func (c *cluster) commandLine(words ...string) string {
 	for _, word := range words {
 		line = append(line, shellWord(word))
 	}
-	return strings.Join(append(line, c.selection...), " ")
+	if c.options.statefulSet != "" {
+		line = append(line, "--statefulset", c.set.Name)
+	}
+	return strings.Join(append(line, c.kubeFlags...), " ")
 }
 
 // shellWord quotes text for a shell, if necessary.

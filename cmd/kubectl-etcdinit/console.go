@@ -16,6 +16,8 @@ const (
 	progressInterval = 10 * time.Second
 	// reminderInterval is how often an unchanged cause is repeated.
 	reminderInterval = time.Minute
+	// waitGap is the pause between two polls after which the second one belongs to a new wait.
+	waitGap = 5 * time.Second
 )
 
 // console is the user's terminal.
@@ -29,8 +31,8 @@ type console struct {
 }
 
 type waitState struct {
-	readAt, shownAt time.Time
-	cause           string
+	polledAt, readAt, shownAt time.Time
+	cause                     string
 }
 
 func newConsole(in io.Reader, out io.Writer, isTerminal bool) *console {
@@ -55,17 +57,18 @@ func (c *console) showWait(subject string, cause func() string) {
 	c.mu.Lock()
 	state := c.waits[subject]
 	c.mu.Unlock()
-	switch sinceRead := now.Sub(state.readAt); {
-	case sinceRead < progressInterval:
-		return
-	case sinceRead < 2*progressInterval: // Otherwise this wait has only just begun.
+	if now.Sub(state.polledAt) > waitGap {
+		state = waitState{readAt: now}
+	}
+	if now.Sub(state.readAt) >= progressInterval {
+		state.readAt = now
 		if text := cause(); text != state.cause || now.Sub(state.shownAt) >= reminderInterval {
 			c.say("  waiting for %s: %s", subject, text)
 			state.cause = text
 			state.shownAt = now
 		}
 	}
-	state.readAt = time.Now()
+	state.polledAt = time.Now()
 	c.mu.Lock()
 	c.waits[subject] = state
 	c.mu.Unlock()

@@ -12,8 +12,12 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// inspectLimit ends the wait for a disk that hangs.
-const inspectLimit = 2 * time.Minute
+const (
+	// inspectLimit ends the wait for a disk that hangs.
+	inspectLimit = 2 * time.Minute
+	// newDataDir is the data directory within disk.Rebirth. A test in the main module compares it with seed.RebirthDirs.
+	newDataDir = "data"
+)
 
 // diskKind is what a member's volume contains. The last three are the values that etcdinit inspect prints.
 type diskKind string
@@ -155,9 +159,9 @@ func (c *cluster) runInspect(ctx context.Context, pod string, adjust func(*core.
 	return d, err
 }
 
-// selectNewData makes an inspect container read the directory of the commit. See seed.RebirthDirs for the layout.
+// selectNewData makes an inspect container read the directory of the commit.
 func (d disk) selectNewData(c *core.Container) {
-	c.Args = []string{"inspect", "--output=json", escapeDollars("--data-dir=" + path.Join(d.Rebirth, "data"))}
+	c.Args = []string{"inspect", "--output=json", escapeDollars("--data-dir=" + path.Join(d.Rebirth, newDataDir))}
 	if d.WALDir != "" && d.WALDir != path.Join(d.DataDir, "member", "wal") {
 		c.Args = append(c.Args, escapeDollars("--wal-dir="+path.Join(d.WALDir, path.Base(d.Rebirth))))
 	}

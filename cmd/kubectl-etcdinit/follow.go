@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
@@ -107,21 +105,6 @@ func (c *cluster) readTaskResult(ctx context.Context, p *core.Pod, result any) (
 	return o, true, nil
 }
 
-// recentTask returns a task that pods have completed within the last hour, and that the StatefulSet no longer has.
-// A command that is interrupted just after its last change leaves this state. It lasts until the rollout ends.
-func (c *cluster) recentTask() task {
-	if c.task().exists() || !c.mostPodsReady() {
-		return task{}
-	}
-	for _, p := range filter(c.pods, isLive) {
-		t := taskOf(&p.Spec)
-		if hasSucceeded(p, t.container) && time.Since(lastRun(p, t.container).FinishedAt.Time) < time.Hour {
-			return t
-		}
-	}
-	return task{}
-}
-
 // awaitReady waits until all pods are ready after the task.
 func (c *cluster) awaitReady(ctx context.Context, t task) error {
 	return c.follow(ctx, stage{task: t, pods: c.pods, isDone: func(p *core.Pod) (bool, error) { return isReady(p), nil }})
@@ -149,8 +132,13 @@ func (c *cluster) awaitAvailable(ctx context.Context) error {
 
 // finish removes a task that all pods have completed. problem is what went wrong since then, or nil.
 func (c *cluster) finish(ctx context.Context, t task, problem error) error {
-	if err := cmp.Or(ctx.Err(), c.awaitAvailable(ctx)); err != nil {
+	if err := c.awaitAvailable(ctx); err != nil {
 		return err
+	}
+	for _, p := range c.pods { // An interrupted cancel may have held a pod that was not restarted since.
+		if err := c.release(ctx, p); err != nil {
+			return errors.Join(err, problem)
+		}
 	}
 	if err := c.replaceTask(ctx, t, additions{}); err != nil {
 		return errors.Join(err, problem)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type member struct {
 	Name, MemberName string
 	ID               string
 	Role             string
-	Standing         string
+	Standing, Why    string
 	PeerURLs         []string
 }
 
@@ -41,6 +42,14 @@ func (m member) runsIn(p *core.Pod) bool {
 		firstLabel, _, _ := strings.Cut(peer.Hostname(), ".")
 		return firstLabel == p.Name || p.Status.PodIP != "" && peer.Hostname() == p.Status.PodIP
 	})
+}
+
+// memberIn returns the pod's member, or the zero value.
+func (r memberReport) memberIn(p *core.Pod) member {
+	if i := slices.IndexFunc(r.Members, func(m member) bool { return m.runsIn(p) }); i >= 0 {
+		return r.Members[i]
+	}
+	return member{}
 }
 
 // askMembers runs etcdinit members in a pod.
@@ -70,6 +79,15 @@ func (c *cluster) runningClusterID(ctx context.Context, disks []disk) string {
 		}
 	}
 	return ""
+}
+
+// unhealthyError lists the problems of the members other than the pod's. An alarm makes a member unhealthy too.
+func (r memberReport) unhealthyError(p *core.Pod) error {
+	lines := []string{"too few of the other members are healthy for a quorum\n"}
+	for _, m := range filter(r.Members, func(m member) bool { return !m.isHealthyVoter() && !m.runsIn(p) }) {
+		lines = append(lines, "  "+oneLine(m.Name+": "+cmp.Or(m.Why, m.Standing)))
+	}
+	return errors.New(strings.TrimSpace(strings.Join(lines, "\n")))
 }
 
 // hasQuorumWithout reports whether the healthy voters are a majority without the pod's member.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -79,8 +80,11 @@ func (c *cluster) describe(ctx context.Context, p *core.Pod) string {
 		return "the pod does not exist yet"
 	case isHeld(p):
 		return "cancel keeps it from restarting until etcd runs in the pods that have data"
+	case !isLive(p) && time.Since(p.DeletionTimestamp.Time) > 0: // The grace period is over.
+		return fmt.Sprintf("the pod is still terminating. Only if its node %s is powered off, run kubectl delete pod %s --force %s",
+			p.Spec.NodeName, p.Name, strings.Join(c.kubeFlags, " "))
 	case !isLive(p):
-		return "the pod is terminating on the node " + p.Spec.NodeName
+		return "the pod is terminating"
 	case isReady(p):
 		return "ready"
 	case isUnschedulable(p):
@@ -110,9 +114,9 @@ func (c *cluster) describeContainer(ctx context.Context, p *core.Pod, container 
 	case isTaskName(container), isInit:
 		return container + ": " + c.lastMessage(ctx, p, container)
 	case s != nil && container == s.etcd.Name:
-		return container + " is running, but is not ready: " + c.lastMessage(ctx, p, container)
+		return "the container " + container + " is not ready: " + c.lastMessage(ctx, p, container)
 	}
-	return container + " is running, but is not ready"
+	return "the container " + container + " is not ready"
 }
 
 // showWaitForPod reports why a pod is not ready, if the wait takes long.

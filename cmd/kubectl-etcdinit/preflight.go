@@ -131,5 +131,5 @@ func (c *cluster) checkCanRunTask(ctx context.Context, container string) error {
 	if err := c.checkCanConfirm(); err != nil {
 		return err
 	}
-	return c.checkPermissions(ctx, taskPermissions(), jobPermissions())
+	return c.checkPermissions(ctx, taskPermissions(), jobPermissions(), []permission{"list controllerrevisions.apps"})
 }

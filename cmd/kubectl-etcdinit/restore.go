@@ -6,17 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
-
-	core "k8s.io/api/core/v1"
 )
 
-// readyToRestore is the only phrase in etcdinit's log that the plugin relies on. A test in the main module reads it from here.
-const readyToRestore = "ready to restore"
+// errRestoredMeanwhile means that the pods have completed an unfinished restore since the command began.
+var errRestoredMeanwhile = errors.New("the restore has finished in the meantime")
 
 // initResult is the output of etcdinit init, and the result of etcdinit rescue.
 type initResult struct {
@@ -29,7 +25,7 @@ func (c *cluster) restore(ctx context.Context) error {
 	if err := c.checkCanRunTask(ctx, restoreContainer); err != nil {
 		return err
 	}
-	facts := &restoreFacts{unfinished: c.task(), commandLine: c.commandLine}
+	facts := &restoreFacts{statefulSet: c.set.Name, unfinished: c.task(), commandLine: c.commandLine}
 	facts.skipHashCheck = c.options.skipHashCheck || facts.unfinished.skipHashCheck
 	var err error
 	if facts.givenCluster, err = normalizeClusterID(c.options.clusterID); err != nil {
@@ -61,6 +57,9 @@ func (c *cluster) restore(ctx context.Context) error {
 		return err
 	}
 	t, err := c.requestRestore(ctx, facts, b)
+	if errors.Is(err, errRestoredMeanwhile) {
+		return c.restore(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,7 +118,8 @@ func (c *cluster) reportRecentRestore(ctx context.Context, snapshot snapshotFile
 		return false, err
 	}
 	c.user.say("This snapshot was just restored, as the new cluster %s, so nothing was changed.", newCluster)
-	c.user.say("To restore it again, wait until all pods have restarted. Otherwise check your keys, and start the clients.")
+	c.user.say("Unless that restore reported an error, check your keys, and start the clients.")
+	c.user.say("To restore the snapshot again, wait until all pods have restarted.")
 	return true, nil
 }
 
@@ -133,7 +133,13 @@ func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backup
 		f.disks, err = c.inspectAll(ctx, c.pods)
 	}
 	if err == nil {
+		err = c.checkNotRestored(ctx, f.unfinished)
+	}
+	if err == nil {
 		f.disks, err = c.confirmTerminatingClaims(ctx, f.disks)
+	}
+	if err == nil {
+		f.previous, err = c.previousTask(ctx)
 	}
 	if err != nil {
 		return task{}, err
@@ -163,9 +169,20 @@ func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backup
 	return t, c.replaceTask(ctx, f.unfinished, c.restoreAdditions(t, b))
 }
 
-// prepareForRestore saves the current data of a cluster that is serving.
+func (c *cluster) checkNotRestored(ctx context.Context, unfinished task) error {
+	newCluster, err := c.restoredCluster(ctx, unfinished)
+	if newCluster != "" {
+		return errRestoredMeanwhile
+	}
+	return err
+}
+
+// prepareForRestore checks what has changed during the question, and saves the current data of a cluster that is serving.
 func (c *cluster) prepareForRestore(ctx context.Context, f *restoreFacts, b *backupJob) error {
 	if err := c.refresh(ctx); err != nil {
+		return err
+	}
+	if err := c.checkNotRestored(ctx, f.unfinished); err != nil {
 		return err
 	}
 	if !c.mostPodsReady() {
@@ -185,98 +202,4 @@ func (c *cluster) prepareForRestore(ctx context.Context, f *restoreFacts, b *bac
 		c.user.warn("The current data was not saved, but each volume keeps its old data: %v", err)
 	}
 	return c.refresh(ctx)
-}
-
-// checkOnLastPod lets the last pod read the snapshot with the members' own user, key and network. The others
-// still serve, so a mistake causes no outage. Kubernetes restarts that pod first anyway.
-func (c *cluster) checkOnLastPod(ctx context.Context, t task, disks []disk) error {
-	last := c.pods[len(c.pods)-1]
-	others := c.podsExcept(last.Name)
-	servesOldCluster := func(p *core.Pod) bool { return isReady(p) && !taskOf(&p.Spec).exists() }
-	othersServe := len(others) > 0 && len(filter(others, servesOldCluster)) == len(others)
-	// A member with an empty volume reads the snapshot only after one with data has restarted.
-	if !othersServe || disks[len(disks)-1].isEmpty() {
-		return nil
-	}
-	c.user.say("Checking the snapshot in %s while the other members serve.", last.Name)
-	return c.follow(ctx, stage{task: t, pods: []*core.Pod{last}, isDone: func(p *core.Pod) (bool, error) {
-		if !isRunning(p, restoreContainer) {
-			newCluster, err := c.checkRestored(ctx, t, p, "" /* newCluster */)
-			return newCluster != "", err
-		}
-		o, _ := c.readOutput(ctx, p, restoreContainer, recentLogLines) // The progress line shows a failed read.
-		return slices.ContainsFunc(o.entries, func(e logEntry) bool { return strings.Contains(e.Msg, readyToRestore) }), nil
-	}})
-}
-
-// completeRestore restarts all pods that lack the task, and finishes. newCluster is "" unless a pod has already restored.
-func (c *cluster) completeRestore(ctx context.Context, t task, b *backupJob, newCluster string) error {
-	err := c.follow(ctx, stage{task: t, pods: c.pods, isDone: func(p *core.Pod) (bool, error) {
-		id, err := c.checkRestored(ctx, t, p, newCluster)
-		newCluster = cmp.Or(id, newCluster)
-		return id != "", err
-	}})
-	if err != nil {
-		return err
-	}
-	c.user.say("Restored %s as the new cluster %s.", path.Base(t.snapshot), newCluster)
-	if err := c.awaitReady(ctx, t); err != nil {
-		return err
-	}
-	authErr := c.enableAuth(ctx)
-	saveErr := c.saveNewCluster(ctx, b)
-	return c.finish(ctx, t, errors.Join(authErr, saveErr))
-}
-
-// checkRestored returns the pod's new cluster, or "" while its task runs. It fails if the pod has kept other data.
-// A member that has joined newCluster after the restore counts as restored.
-func (c *cluster) checkRestored(ctx context.Context, t task, p *core.Pod, newCluster string) (string, error) {
-	var result initResult
-	o, found, err := c.readTaskResult(ctx, p, &result)
-	if !found {
-		return "", err
-	}
-	if t.hasRestored(result) || newCluster != "" && result.ClusterID == newCluster {
-		return result.ClusterID, nil
-	}
-	evidence := append([]string{"Its data belongs to cluster " + result.ClusterID + "."}, o.warnings()...)
-	return "", withHints(p.Name+" has not restored the snapshot\n\n"+strings.Join(evidence, "\n"),
-		"run "+c.commandLine("cancel")+", and then "+c.commandLine("status"),
-		"if the request is more than an hour old, run this command again",
-		"if only this pod has another cluster's data, run "+c.commandLine("replace", p.Name)+", and this command again")
-}
-
-// hasRestored reports whether a member's data comes from this restore, and not from an earlier one.
-func (t task) hasRestored(result initResult) bool {
-	from := result.Restored
-	return from != nil && isSameSnapshot(from.Source, t.snapshot) && from.Rebirth.Of.ClusterID == t.oldCluster
-}
-
-// restoredCluster returns the cluster that a restore has created, or "" if no pod reports one.
-func (c *cluster) restoredCluster(ctx context.Context, t task) (string, error) {
-	if t.container != restoreContainer {
-		return "", nil
-	}
-	var firstErr error
-	for _, p := range filter(c.pods, func(p *core.Pod) bool { return taskOf(&p.Spec).container == restoreContainer }) {
-		var result initResult
-		_, found, err := c.readTaskResult(ctx, p, &result)
-		if found && t.hasRestored(result) {
-			return result.ClusterID, nil
-		}
-		firstErr = cmp.Or(firstErr, err)
-	}
-	return "", firstErr
-}
-
-// enableAuth turns authentication on if the members are set to use it, because the snapshot may be older than that setting.
-func (c *cluster) enableAuth(ctx context.Context) error {
-	if isEnabled, _ := strconv.ParseBool(setting(&c.starter.container, "enable-auth")); !isEnabled {
-		return nil
-	}
-	o, err := c.runInPod(ctx, c.pods[0].Name, withSetting("timeout", "2m"), "auth", "enable")
-	if err = cmp.Or(err, o.err()); err != nil {
-		return fmt.Errorf("the snapshot is restored, but authentication may be disabled: %w", err)
-	}
-	return nil
 }

@@ -13,12 +13,14 @@ const requestReuseLimit = 45 * time.Minute
 
 // restoreFacts are what restore knows before it asks.
 type restoreFacts struct {
-	unfinished task // in the StatefulSet
-	snapshot   snapshotFile
-	files      listing
-	disks      []disk
-	hasQuorum  bool
-	now        time.Time
+	statefulSet string
+	unfinished  task // in the StatefulSet
+	previous    task // the latest in its history
+	snapshot    snapshotFile
+	files       listing
+	disks       []disk
+	hasQuorum   bool
+	now         time.Time
 	// givenCluster is the value of --cluster-id, and runningCluster the ID that a running member has reported. Either may be "".
 	givenCluster, runningCluster string
 	skipHashCheck                bool
@@ -46,6 +48,12 @@ func planRestore(f *restoreFacts) (task, question, error) {
 		q.loss += "; each volume keeps its old data until you delete it"
 	}
 	q.warnings = f.warnings()
+	// A repeated command must not silently discard the cluster that its first run has created.
+	if !f.unfinished.exists() && t.oldCluster != "" && f.previous.snapshot == t.snapshot && f.previous.oldCluster != t.oldCluster {
+		q.name, q.noun = f.statefulSet, "StatefulSet"
+		q.warnings = append(q.warnings, "The previous restore used the same snapshot, and has ended. Restoring it again "+
+			"discards the writes that were made since then. If you only meant to finish that restore, answer no.")
+	}
 	// The old cluster can have served after a member committed only if the others started without a valid request.
 	if committed, found := findDisk(f.disks, disk.hasCommitted); found && !f.canReuseRequest() {
 		q.name, q.noun = committed.pod, "pod"
@@ -73,14 +81,20 @@ func (f *restoreFacts) check() error {
 				"otherwise run "+f.recoverCommands())
 		}
 	}
-	if unread, found := findDisk(f.disks, disk.isUnread); found && f.hasQuorum && !f.unfinished.exists() {
-		return withHints("a restore needs all members, but "+unread.pod+" may not be able to take part. Nothing was changed\n\n  "+unread.Reason,
-			"repair the pod while the others still have a quorum", "if its volume is lost, run "+f.commandLine("replace", unread.pod))
+	if unfit, found := findDisk(f.disks, f.mayNotTakePart); found && f.hasQuorum && !f.unfinished.exists() {
+		return withHints("a restore needs all members, but "+unfit.pod+" may not be able to take part\n\n"+unfit.String()+". Nothing was changed.",
+			"repair the pod while the others still have a quorum",
+			"if its volume is lost, is damaged or has another cluster's data, run "+f.commandLine("replace", unfit.pod))
 	}
 	if f.unfinished.exists() && f.givenCluster != "" && f.givenCluster != f.unfinished.oldCluster {
 		return withHints("the unfinished restore has another --cluster-id. Nothing was changed", "first run "+f.commandLine("cancel"))
 	}
 	return nil
+}
+
+func (f *restoreFacts) mayNotTakePart(d disk) bool {
+	hasOtherCluster := d.ClusterID != "" && f.runningCluster != "" && d.ClusterID != f.runningCluster
+	return !d.isEmpty() && !d.isIntact() || hasOtherCluster
 }
 
 // isInPlace chooses the form of the restore. A restore to empty volumes never discards data. An unfinished

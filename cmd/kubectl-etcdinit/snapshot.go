@@ -32,6 +32,10 @@ func (c *cluster) findBackupJob(ctx context.Context) (*backupJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	return asBackupJob(j)
+}
+
+func asBackupJob(j *job) (*backupJob, error) {
 	if len(j.args) < 3 || strings.HasPrefix(j.args[2], "-") {
 		return nil, fmt.Errorf("the arguments of the CronJob %s do not begin with snapshot save LOCATION", j.cronJob.Name)
 	}
@@ -113,7 +117,8 @@ func (c *cluster) saveNewCluster(ctx context.Context, b *backupJob) error {
 }
 
 func (c *cluster) checkSnapshot(ctx context.Context, b *backupJob, place string, skipHashCheck bool) error {
-	return c.showJob(ctx, b.job, "snapshot", "status", place, "--skip-hash-check="+strconv.FormatBool(skipHashCheck))
+	const withoutProgress = "--log-level=warn"
+	return c.showJob(ctx, b.job, "snapshot", "status", place, withoutProgress, "--skip-hash-check="+strconv.FormatBool(skipHashCheck))
 }
 
 func (c *cluster) listSnapshots(ctx context.Context, b *backupJob) (files listing, err error) {

@@ -34,7 +34,9 @@ func (c *cluster) status(ctx context.Context) error {
 
 // nextSteps says which command to run next.
 func (c *cluster) nextSteps(ctx context.Context) []string {
-	step := func(condition string, command ...string) string { return condition + ":\n  " + c.commandLine(command...) }
+	step := func(condition string, command ...string) string {
+		return condition + ":\n  " + c.commandLine(command...)
+	}
 	unready := filter(c.pods, func(p *core.Pod) bool { return !isReady(p) })
 	committed := filter(unready, func(p *core.Pod) bool { return c.refusesAsCommitted(ctx, p) })
 	switch t := c.task(); {

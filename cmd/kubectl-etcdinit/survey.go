@@ -22,9 +22,8 @@ type survey struct {
 }
 
 type surveyedDisk struct {
+	logPosition      // It is zero for an empty disk.
 	Name             string
-	ClusterID        string
-	Term, Index      uint64
 	Learner, Damaged bool
 	Unknown          string
 }

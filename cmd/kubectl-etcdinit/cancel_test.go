@@ -1,0 +1,92 @@
+package main
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// stuckRestore leaves a restore that waits for etcd-1. etcd-0 has data and starts slowly, and etcd-2 is empty.
+func stuckRestore(w *world) {
+	slowStart := volume{cluster: oldCluster, revision: clusterRevision, startDelay: 20 * time.Second}
+	w.setVolumes(map[string]volume{"etcd-0": slowStart, "etcd-1": cordonedVolume, "etcd-2": {}})
+	w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+	w.change(func() {})
+}
+
+func wantSurvivorFirst(t *testing.T, w *world) {
+	t.Helper()
+	time.Sleep(time.Minute)
+	events := w.eventsLike("etcd runs in etcd-0", "create etcd-1", "create etcd-2")
+	require.Len(t, events, 3)
+	assert.Equal(t, "etcd runs in etcd-0", events[0])
+	w.wantOriginalSpec()
+	w.locked(func() {
+		assert.False(t, slices.ContainsFunc(w.podNames(), func(name string) bool { return needsCancel(w.pods[name].Pod) }))
+	})
+}
+
+func TestCancelStartsDataFirst(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		stuckRestore(w)
+		assert.Contains(t, w.succeeds("cancel"), "Do not run kubectl rollout undo")
+		wantSurvivorFirst(t, w)
+	})
+}
+
+func TestRepeatCancelAfterKill(t *testing.T) {
+	t.Parallel()
+	killAtEachWrite(t, stuckRestore, "cancel", func(t *testing.T, w *world) {
+		w.succeeds("cancel")
+		wantSurvivorFirst(t, w)
+	})
+}
+
+func TestOtherCommandsReleaseHeldPods(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		stuckRestore(w)
+		w.killOnEvent("cancel", "template: ")
+		w.change(func() { w.volumes["etcd-1"].hasNoNode = false })
+		assert.Contains(t, w.succeeds("status"), "kubectl etcdinit cancel")
+		w.succeeds(restoreOldSnapshot)
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestFinishReleasesHeldPods(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.killOnEvent(restoreOldSnapshot, "new cluster")
+		w.change(func() { w.pods["etcd-1"].Finalizers = []string{holdFinalizer} })
+		w.succeeds(restoreOldSnapshot)
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestCancelAsksIfNoVolumeHasData(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-0": {hasNoNode: true}, "etcd-1": {}, "etcd-2": {}})
+		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+		w.change(func() {})
+		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start")
+		assert.ErrorContains(t, w.runAs(user{noTerminal: true, answers: []string{"yes"}}, "cancel").err, "not a terminal")
+		w.wantNoChange()
+		w.succeeds("cancel", "yes")
+		w.wantOriginalSpec()
+	})
+}
+
+func TestCancelWithoutProcedure(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		assert.Contains(t, w.succeeds("cancel"), "There is no unfinished restore or recovery")
+		w.wantNoChange()
+	})
+}

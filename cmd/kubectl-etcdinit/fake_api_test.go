@@ -1,0 +1,167 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	apps "k8s.io/api/apps/v1"
+	authorization "k8s.io/api/authorization/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/strategicpatch"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+// RoundTrip is the world's API server. It opens no socket, so the tests can use synctest's clock.
+func (w *world) RoundTrip(request *http.Request) (*http.Response, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err := request.Context().Err(); err != nil {
+		return nil, err
+	}
+	var body []byte
+	if request.Body != nil {
+		body = must(io.ReadAll(request.Body))
+	}
+	_, path, _ := strings.Cut(request.URL.Path, "/v1/")
+	path = strings.TrimPrefix(path, "namespaces/"+namespace+"/")
+	code, object := w.serve(request, append(strings.Split(path, "/"), "", ""), body)
+	if request.Method != http.MethodGet && path != "selfsubjectaccessreviews" {
+		w.afterWrite()
+	}
+	if code != http.StatusOK {
+		reasons := map[int]meta.StatusReason{http.StatusNotFound: meta.StatusReasonNotFound, http.StatusConflict: meta.StatusReasonConflict}
+		object = meta.Status{
+			TypeMeta: meta.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: meta.StatusFailure, Code: int32(code), Reason: reasons[code],
+			Message: path + ": " + http.StatusText(code),
+		}
+	}
+	content, isLog := object.(string)
+	if !isLog {
+		content = string(must(json.Marshal(object)))
+	}
+	header := http.Header{"Content-Type": {runtime.ContentTypeJSON}}
+	return &http.Response{StatusCode: code, Header: header, Body: io.NopCloser(strings.NewReader(content)), Request: request}, nil
+}
+
+// serve handles a request for path, which is the resource, the name and the subresource.
+func (w *world) serve(request *http.Request, path []string, body []byte) (code int, object any) {
+	resource, name := path[0], path[1]
+	switch request.Method + " " + resource {
+	case "POST selfsubjectaccessreviews":
+		review := decode(body, &authorization.SelfSubjectAccessReview{})
+		asked := review.Spec.ResourceAttributes
+		review.Status.Allowed = !slices.Contains(w.denied, strings.TrimSuffix(asked.Verb+" "+asked.Resource+"/"+asked.Subresource, "/"))
+		return http.StatusOK, review
+	case "GET statefulsets":
+		if name == "" {
+			return http.StatusOK, apps.StatefulSetList{Items: append([]apps.StatefulSet{*w.set}, w.otherSets...)}
+		}
+		return http.StatusOK, w.set
+	case "PATCH statefulsets":
+		return w.patchStatefulSet(body)
+	case "GET controllerrevisions":
+		return http.StatusOK, apps.ControllerRevisionList{Items: w.history}
+	case "GET cronjobs":
+		return http.StatusOK, batch.CronJobList{Items: w.cronJobs}
+	case "GET persistentvolumeclaims", "DELETE persistentvolumeclaims":
+		return w.serveClaim(request.Method, name, body)
+	case "POST pods":
+		return http.StatusOK, w.runJobPod(decode(body, &core.Pod{}))
+	case "GET pods", "PATCH pods", "DELETE pods":
+		if name == "" {
+			var list core.PodList
+			for _, name := range slices.Sorted(maps.Keys(w.pods)) {
+				list.Items = append(list.Items, *w.pods[name].Pod)
+			}
+			return http.StatusOK, list
+		}
+		return w.servePod(request, name, path[2], body)
+	}
+	return http.StatusNotFound, nil
+}
+
+func (w *world) patchStatefulSet(body []byte) (code int, object any) {
+	patched, err := must(jsonpatch.DecodePatch(body)).Apply(must(json.Marshal(w.set)))
+	if err != nil {
+		return http.StatusUnprocessableEntity, nil
+	}
+	set := decode(patched, &apps.StatefulSet{})
+	if !equality.Semantic.DeepEqual(set.Spec, w.set.Spec) {
+		set.Generation++
+		w.history = append(w.history, apps.ControllerRevision{
+			ObjectMeta: meta.ObjectMeta{OwnerReferences: []meta.OwnerReference{{UID: set.UID, Controller: new(true)}}},
+			Revision:   set.Generation, Data: runtime.RawExtension{Raw: patched},
+		})
+		w.record("template: %s", taskOf(&set.Spec.Template.Spec).command())
+	}
+	w.set = set
+	return http.StatusOK, set
+}
+
+func (w *world) serveClaim(method, name string, body []byte) (code int, object any) {
+	claim := w.claims[name]
+	switch {
+	case claim == nil:
+		return http.StatusNotFound, nil
+	case method == http.MethodGet:
+	case *decode(body, &meta.DeleteOptions{}).Preconditions.UID != claim.UID:
+		return http.StatusConflict, nil
+	default:
+		claim.DeletionTimestamp = new(meta.Now())
+		w.record("delete PVC %s", name)
+	}
+	return http.StatusOK, claim
+}
+
+func (w *world) servePod(request *http.Request, name, subresource string, body []byte) (code int, object any) {
+	p := w.pods[name]
+	switch {
+	case p == nil:
+		return http.StatusNotFound, nil
+	case subresource == "log":
+		return http.StatusOK, p.logs[request.URL.Query().Get("container")]
+	case request.Method == http.MethodDelete && p.isJob:
+		delete(w.pods, name)
+	case request.Method == http.MethodDelete:
+		if *decode(body, &meta.DeleteOptions{}).Preconditions.UID != p.UID {
+			return http.StatusConflict, nil
+		}
+		w.deletePod(p)
+	case request.Method == http.MethodPatch:
+		patched := decode(must(strategicpatch.StrategicMergePatch(must(json.Marshal(p.Pod)), body, core.Pod{})), &core.Pod{})
+		if patched.UID != p.UID {
+			return http.StatusConflict, nil
+		}
+		p.Pod = patched
+	}
+	return http.StatusOK, p.Pod
+}
+
+// decode reads JSON or protobuf.
+func decode[T runtime.Object](body []byte, into T) T {
+	if bytes.HasPrefix(body, []byte("{")) {
+		must(0, json.Unmarshal(body, into))
+	} else {
+		_, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, into)
+		must(0, err)
+	}
+	return into
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(fmt.Sprint("the fake cluster: ", err))
+	}
+	return value
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// killAtEachWrite kills a command after each of its changing requests in turn, and calls check some time later.
+func killAtEachWrite(t *testing.T, setUp func(*world), line string, check func(*testing.T, *world)) {
+	t.Helper()
+	for _, pause := range []time.Duration{0, 7 * time.Second, 20 * time.Second} {
+		wasKilled := true
+		for writes := 1; wasKilled; writes++ {
+			wasKilled = false
+			t.Run(fmt.Sprintf("%s after write %d", pause, writes), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					setUp(w)
+					r := w.runAs(user{killAfterWrites: writes}, line)
+					if wasKilled = r.wasInterrupted; !wasKilled {
+						require.NoError(t, r.err)
+						require.Greater(t, writes, 1)
+						return
+					}
+					time.Sleep(pause)
+					check(t, w)
+				})
+			})
+		}
+	}
+}
+
+func keepHealthy(*world) {}
+
+// loseAllVolumes empties the volumes of members that wait for a manual restore.
+func loseAllVolumes(w *world) {
+	w.locked(func() { w.awaitsManualRestore = true })
+	w.setVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": {}})
+}
+
+// A repeated command finishes the procedure, and keeps what clients have written to the new cluster.
+func TestRepeatAfterKill(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name     string
+		setUp    func(*world)
+		line     string
+		revision int64
+	}{
+		{name: "restore in place", setUp: keepHealthy, line: "restore --yes " + oldSnapshot, revision: snapshotRevision},
+		{name: "restore to empty volumes", setUp: loseAllVolumes, line: "restore --yes " + oldSnapshot, revision: snapshotRevision},
+		{name: "recover", setUp: (*world).loseQuorum, line: "recover --yes", revision: clusterRevision},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			killAtEachWrite(t, test.setUp, test.line, func(t *testing.T, w *world) {
+				want := test.revision
+				if cluster, revision := w.write(); cluster == "c2" {
+					want = revision
+				}
+				var hadRemovedTask bool
+				w.locked(func() { hadRemovedTask = slices.Contains(w.events, "template: ") })
+				r := w.run(test.line)
+				if !hadRemovedTask { // Otherwise the procedure is over, and the command may refuse to begin another.
+					assert.NoError(t, r.err)
+					assert.NotContains(t, r.text, "Cannot compare")
+				}
+				w.wantHealthy("c2", want)
+				assert.Contains(t, w.eventsLike("save"), "save c2")
+				assert.Empty(t, w.eventsLike("delete PVC", "bootstrap"))
+			})
+		})
+	}
+}
+
+func TestRepeatReplaceAfterKill(t *testing.T) {
+	t.Parallel()
+	damage := func(w *world) { w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, isDamaged: true}}) }
+	killAtEachWrite(t, damage, "replace etcd-1 --yes", func(t *testing.T, w *world) {
+		_, revision := w.write()
+		w.succeeds("replace etcd-1 --yes")
+		w.wantHealthy(oldCluster, revision)
+		assert.Empty(t, w.eventsLike("template", "delete etcd-0", "delete etcd-2"))
+	})
+}
+
+// After cancel, the old cluster has all its writes, unless cancel says that it came too late or that a member has committed.
+func TestCancelAfterKill(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		setUp func(*world)
+		line  string
+	}{
+		"restore": {setUp: keepHealthy, line: "restore --yes " + oldSnapshot},
+		"recover": {setUp: (*world).loseQuorum, line: "recover --yes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			killAtEachWrite(t, test.setUp, test.line, func(t *testing.T, w *world) {
+				var hadTask bool
+				w.locked(func() { hadTask = taskOf(&w.set.Spec.Template.Spec).exists() })
+				text := w.succeeds("cancel --yes")
+				time.Sleep(time.Minute)
+				w.wantOriginalSpec()
+				assert.Empty(t, w.eventsLike("delete PVC", "bootstrap"))
+				hasNewCluster := len(w.eventsLike("new cluster")) > 0
+				w.locked(func() {
+					assert.True(t, w.allPods(func(p *fakePod) bool { return !needsCancel(p.Pod) }))
+					if !hasNewCluster {
+						assert.EqualValues(t, clusterRevision, w.revisionOf(oldCluster))
+						assert.NotContains(t, text, "too late")
+					} else if hadTask {
+						assert.Contains(t, text, "too late")
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestInterruptionSaysHowToContinue(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		text := w.runAs(user{killAfterWrites: 1}, "restore --yes "+oldSnapshot).text
+		assert.Contains(t, text, "hint: to finish, run the same command again")
+		assert.Contains(t, text, "hint: to give up, run kubectl etcdinit cancel -n db")
+	})
+}

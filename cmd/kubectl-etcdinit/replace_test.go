@@ -1,0 +1,193 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+var (
+	damagedVolume = volume{cluster: oldCluster, revision: clusterRevision, isDamaged: true}
+	// cordonedVolume is intact, but its pod cannot be scheduled.
+	cordonedVolume = volume{cluster: oldCluster, revision: clusterRevision, hasNoNode: true}
+	// slowVolume is intact, but its pod takes longer to start than any command waits.
+	slowVolume = volume{cluster: oldCluster, revision: clusterRevision, startDelay: 24 * time.Hour}
+)
+
+func TestReplaceWithQuorum(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		volume     volume
+		wantDelete []string
+	}{
+		"damaged": {volume: damagedVolume, wantDelete: []string{"delete PVC data-etcd-2"}},
+		"lost":    {volume: cordonedVolume, wantDelete: []string{"delete PVC data-etcd-2"}},
+		"empty":   {volume: volume{}},
+		"learner": {volume: volume{cluster: oldCluster, isLearner: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.setVolumes(map[string]volume{"etcd-2": test.volume})
+				assert.Contains(t, w.succeeds("replace etcd-2", "yes"), "etcd-2 is a voting member")
+				assert.ElementsMatch(t, test.wantDelete, w.eventsLike("delete PVC"))
+				assert.Empty(t, w.eventsLike("template", "delete etcd-0", "delete etcd-1"))
+				w.wantHealthy(oldCluster, clusterRevision)
+			})
+		})
+	}
+}
+
+func TestReplaceWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	const restore, recoverQuorum = "restore --yes " + oldSnapshot, "recover --yes"
+	for _, test := range []struct {
+		name       string
+		volumes    map[string]volume
+		unfinished string
+		refusal    string // "" if etcd-2 may be emptied
+	}{
+		{name: "no procedure", volumes: map[string]volume{"etcd-1": {}, "etcd-2": cordonedVolume}, refusal: "may hold the last copy"},
+		{name: "no procedure, last survivor", volumes: map[string]volume{"etcd-0": {}, "etcd-1": {}}, refusal: "may hold the last copy"},
+		{name: "no procedure, needed for the quorum", volumes: map[string]volume{"etcd-1": damagedVolume}, refusal: "etcd-1: silent"},
+		{name: "restore", volumes: map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": cordonedVolume}, unfinished: restore},
+		{name: "recover, a survivor", volumes: map[string]volume{"etcd-1": {}, "etcd-2": cordonedVolume}, unfinished: recoverQuorum},
+		{
+			name: "recover, the others are empty", volumes: map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": cordonedVolume},
+			unfinished: recoverQuorum, refusal: "no other pod is known to have usable data",
+		},
+		{
+			name: "recover, the others are damaged", volumes: map[string]volume{"etcd-0": damagedVolume, "etcd-1": {}, "etcd-2": slowVolume},
+			unfinished: recoverQuorum, refusal: "no other pod is known to have usable data",
+		},
+		{
+			name: "recover, the others are unread", volumes: map[string]volume{"etcd-0": slowVolume, "etcd-1": {}, "etcd-2": damagedVolume},
+			unfinished: recoverQuorum, refusal: "no other pod is known to have usable data",
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.setVolumes(test.volumes)
+				if test.unfinished != "" {
+					require.Error(t, w.run(test.unfinished).err)
+				}
+				if test.refusal != "" {
+					assert.Contains(t, w.fails("replace etcd-2 --yes", "data-etcd-2"), test.refusal)
+					assert.Empty(t, w.eventsLike("delete PVC"))
+					return
+				}
+				assert.Contains(t, w.fails("replace etcd-2 --yes", "yes"), "may hold the last copy of some writes")
+				assert.Empty(t, w.eventsLike("delete PVC"))
+				w.succeeds("replace etcd-2 --yes", "data-etcd-2")
+				w.succeeds(test.unfinished)
+				assert.Equal(t, []string{"delete PVC data-etcd-2"}, w.eventsLike("delete PVC", "bootstrap"))
+				w.wantOriginalSpec()
+			})
+		})
+	}
+}
+
+func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(*world){
+		"the survivor is lost": func(w *world) { w.setVolumes(map[string]volume{"etcd-0": {}}) },
+		"the survivor's PVC is deleted": func(w *world) {
+			w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+		},
+		"the node is uncordoned":    func(w *world) { w.change(func() { w.volumes["etcd-2"].hasNoNode = false }) },
+		"the recovery is cancelled": func(w *world) { w.succeeds("cancel") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": cordonedVolume})
+				require.Error(t, w.run("recover --yes").err)
+				r := w.runAs(user{answers: []string{"data-etcd-2"}, beforeAnswer: func() { meanwhile(w) }}, "replace etcd-2")
+				assert.Error(t, r.err)
+				assert.Contains(t, r.text, "Type the name of the PVC")
+				assert.Empty(t, w.eventsLike("delete PVC"))
+			})
+		})
+	}
+	t.Run("the quorum is lost", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			loseMember := func() { w.setVolumes(map[string]volume{"etcd-0": {}}) }
+			r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: loseMember}, "replace etcd-2")
+			assert.ErrorContains(t, r.err, "too few of the other members are healthy")
+			assert.Empty(t, w.eventsLike("delete PVC"))
+		})
+	})
+}
+
+func TestReplaceDoesNotTrustReadiness(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.change(func() { w.probesLie, w.partitioned = true, "etcd-0 etcd-1" })
+		assert.Contains(t, w.fails("replace etcd-2 --yes"), "too few of the other members are healthy")
+		w.wantNoChange()
+	})
+}
+
+func TestQuorumWithoutUnidentifiedMember(t *testing.T) {
+	t.Parallel()
+	pod := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "etcd-2"}, Spec: testPodSpec(t)}
+	pod.Status.ContainerStatuses = []core.ContainerStatus{{Name: "etcd", State: core.ContainerState{Running: &core.ContainerStateRunning{}}}}
+	healthy := func(name, url string) member {
+		return member{Name: name, Role: "voter", Standing: "same", PeerURLs: []string{url}}
+	}
+	report := memberReport{Voters: 3, Members: []member{healthy("a", "http://a:2380"), healthy("b", "http://b:2380")}}
+	assert.False(t, report.hasQuorumWithout(pod, 2), "a or b may be the pod's own member")
+	report.Members = append(report.Members, member{Name: "c", Role: "voter", PeerURLs: []string{"http://etcd-2.etcd:2380"}})
+	assert.True(t, report.hasQuorumWithout(pod, 2))
+	assert.False(t, report.hasQuorumWithout(pod, 1), "only one other pod is ready")
+}
+
+// An interrupted replace can leave a PVC that the next restart of its pod deletes.
+func TestTerminatingClaimNeedsItsName(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"recover --yes", "restore --yes " + oldSnapshot} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.loseQuorum()
+			w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+			assert.Contains(t, w.fails(line, "yes"), "completes the deletion of its PVC data-etcd-0")
+			w.wantNoChange()
+		})
+	}
+}
+
+func TestReplaceDoesNotCountTerminatingClaim(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.killOnEvent("replace etcd-1 --yes", "delete PVC data-etcd-1")
+		w.change(func() {})
+		assert.Contains(t, w.fails("replace etcd-2 --yes"), "etcd-1 does not count")
+		w.wantNoChange()
+	})
+}
+
+func TestReplaceOfAnotherClustersData(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000}})
+		assert.Contains(t, w.fails("replace etcd-2 --yes"), "etcd-2 has another cluster's data")
+		w.wantNoChange()
+		w.succeeds("replace etcd-2 --yes", "data-etcd-2")
+		w.wantHealthy(oldCluster, clusterRevision)
+	})
+}
+
+func TestReplaceOnNodeThatIsDown(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {cluster: oldCluster, isNodeDown: true}})
+		const hint = "Only if its node node-etcd-2 is powered off, run kubectl delete pod etcd-2 --force -n db"
+		assert.Contains(t, w.run("recover --yes").text, hint)
+		r := w.run("replace etcd-2", "data-etcd-2")
+		assert.True(t, r.wasInterrupted)
+		assert.Contains(t, r.text, hint)
+		w.change(func() { delete(w.pods, "etcd-2") })
+		assert.Contains(t, w.succeeds("replace etcd-2"), "etcd-2 has an empty volume")
+	})
+}

@@ -1,0 +1,287 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+)
+
+const restoreOldSnapshot = "restore --yes " + oldSnapshot
+
+func TestRestoreInPlace(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		text := w.succeeds("restore", oldSnapshot, "yes")
+		assert.Regexp(t, `context +production\n +namespace +db\n +StatefulSet +etcd\n.*\n +lost +all writes made after the snapshot`, text)
+		assert.Regexp(t, `(?s)The StatefulSet is as it was.*start the clients`, text)
+		assert.NotContains(t, text, "could prune")
+		assert.NotContains(t, text, "A single member")
+		assert.Equal(t, []string{"save c1", "template: restore", "new cluster", "enable authentication", "save c2", "template: "},
+			w.eventsLike("save", "template", "new cluster", "enable"))
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestRestoreOfSingleMember(t *testing.T) {
+	t.Parallel()
+	inWorldOf(t, 1, func(t *testing.T, w *world) {
+		assert.Contains(t, w.succeeds(restoreOldSnapshot), "A single member restores immediately")
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestRestoreMistakeStopsOnlyTheLastPod(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		line, want string
+		unreadable bool
+	}{
+		"unreadable snapshot": {line: restoreOldSnapshot, unreadable: true, want: "etcd-2: etcdinit exited with status 40"},
+		"wrong cluster":       {line: restoreOldSnapshot + " --cluster-id=0BAD", want: "etcd-2 has not restored the snapshot"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.change(func() { w.membersCannotReadBackups = test.unreadable })
+				assert.Contains(t, w.fails(test.line), test.want)
+				w.succeeds("cancel")
+				w.wantHealthy(oldCluster, clusterRevision)
+				assert.Empty(t, w.eventsLike("delete etcd-0", "delete etcd-1"))
+			})
+		})
+	}
+}
+
+func TestRestoreWithoutQuorumNamesSurvivors(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		text := w.fails("restore "+oldSnapshot, "no")
+		assert.Contains(t, text, "The data of etcd-0 is intact")
+		assert.Contains(t, text, "The volume of etcd-1 could not be read, and may be intact: the pod cannot be scheduled")
+		assert.NotContains(t, text, "etcd-2")
+		assert.Contains(t, text, "answer no, and run kubectl etcdinit recover -n db")
+		w.wantNoChange()
+	})
+}
+
+func TestRestoreKeepsServingIfMemberCannotTakePart(t *testing.T) {
+	t.Parallel()
+	for _, v := range []volume{cordonedVolume, damagedVolume} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.setVolumes(map[string]volume{"etcd-1": v})
+			assert.Contains(t, w.fails(restoreOldSnapshot), "etcd-1 may not be able to take part")
+			w.wantNoChange()
+		})
+	}
+}
+
+func TestRestoreStopsIfQuorumReturnsAtThePrompt(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		uncordon := func() { w.change(func() { w.volumes["etcd-1"].hasNoNode = false }) }
+		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: uncordon}, "restore "+oldSnapshot)
+		assert.ErrorContains(t, r.err, "regained its quorum")
+		w.wantNoChange()
+	})
+}
+
+func TestRestoreOfDamagedLogs(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-0": damagedVolume, "etcd-1": damagedVolume, "etcd-2": damagedVolume})
+		assert.Contains(t, w.fails(restoreOldSnapshot), "kubectl etcdinit replace etcd-0")
+		for _, pod := range []string{"etcd-0", "etcd-1", "etcd-2"} {
+			w.succeeds("replace "+pod, "data-"+pod)
+		}
+		assert.Contains(t, w.succeeds("restore", "yes"), "to empty volumes")
+		assert.Empty(t, w.eventsLike("bootstrap"))
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+// A volume that could not be read may have data. The restore must then neither discard it nor report success.
+func TestRestoreToEmptyVolumesKeepsLateData(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-0": cordonedVolume, "etcd-1": {}, "etcd-2": {}})
+		assert.Contains(t, w.run(restoreOldSnapshot).text, "If its volume is lost, press Ctrl-C, run kubectl etcdinit replace etcd-0")
+		w.change(func() { w.volumes["etcd-0"].hasNoNode = false })
+		assert.Contains(t, w.fails(restoreOldSnapshot), "etcd-0 has not restored the snapshot")
+		assert.Empty(t, w.eventsLike("new cluster"))
+	})
+}
+
+func TestRepeatedRestoreAsksAndSavesAgain(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.change(func() { w.membersCannotReadBackups = true })
+		w.fails(restoreOldSnapshot)
+		w.change(func() { w.membersCannotReadBackups = false })
+		time.Sleep(time.Hour)
+		_, revision := w.write()
+		assert.Contains(t, w.fails("restore", "no"), "The cluster has kept serving since this restore began")
+		assert.Contains(t, w.fails("restore --yes etcd-1-c1-r100.db"), "an unfinished restore of another snapshot")
+		assert.Contains(t, w.fails("recover --yes"), "has an unfinished restore")
+		w.succeeds("restore", "yes")
+		w.wantHealthy("c2", snapshotRevision)
+		saved, _ := listing{Snapshots: w.snapshots}.highestRevision(oldCluster)
+		assert.Equal(t, revision, saved.Revision)
+	})
+}
+
+// committedVolume has committed to a restore of oldSnapshot, which was then cancelled.
+func committedVolume() volume {
+	origin := object{"source": "/backup/" + oldSnapshot, "rebirth": object{"of": object{"clusterID": oldCluster}}}
+	return volume{cluster: oldCluster, revision: clusterRevision, commit: &volume{revision: snapshotRevision, origin: origin}}
+}
+
+// These are the three cases of "If a member has already committed" in docs/recovery.md.
+func TestMemberHasCommitted(t *testing.T) {
+	t.Parallel()
+	t.Run("the old cluster is serving", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.setVolumes(map[string]volume{"etcd-2": committedVolume()})
+			_, revision := w.write()
+			assert.Contains(t, w.succeeds("status"), "kubectl etcdinit replace etcd-2")
+			assert.Contains(t, w.fails(restoreOldSnapshot, "etcd-2"), "hint: run kubectl etcdinit replace etcd-2")
+			w.wantNoChange()
+			w.succeeds("replace etcd-2 --yes")
+			w.wantHealthy(oldCluster, revision)
+		})
+	})
+	t.Run("it served, and then lost its quorum", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.setVolumes(map[string]volume{"etcd-2": committedVolume()})
+			_, revision := w.write()
+			w.setVolumes(map[string]volume{"etcd-1": {}})
+			assert.Contains(t, w.fails(restoreOldSnapshot, "yes"), "If the cluster has had a quorum since then")
+			w.wantNoChange()
+			assert.Contains(t, w.fails("recover --yes"), "if the cluster has served since etcd-2 committed, run kubectl etcdinit replace etcd-2")
+			w.succeeds("replace etcd-2", "data-etcd-2")
+			w.succeeds("recover --yes")
+			w.wantHealthy("c2", revision)
+		})
+	})
+	t.Run("it has had no quorum since", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.setVolumes(map[string]volume{"etcd-1": committedVolume(), "etcd-2": committedVolume()})
+			var other string
+			w.change(func() { other = w.addSnapshot(oldCluster, 60) })
+			assert.Contains(t, w.fails("restore --yes "+other, "etcd-1"), "has committed to restoring another snapshot, "+oldSnapshot)
+			w.succeeds(restoreOldSnapshot, "etcd-1")
+			w.wantHealthy("c2", snapshotRevision)
+		})
+	})
+}
+
+func TestUnfinishedRequestIsRenewedOnlyByName(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for age, wantName := range map[time.Duration]string{time.Minute: "", time.Hour: "etcd-0"} {
+		unfinished := task{container: restoreContainer, oldCluster: "a1", requestedAt: now.Add(-age).UTC().Format(time.RFC3339)}
+		disks := []disk{{pod: "etcd-0", Kind: diskValid, Rebirth: "/data/.etcdinit-rebirth"}, {pod: "etcd-1", Kind: diskValid, ClusterID: "b2"}}
+		noCommand := func(...string) string { return "" }
+		planned, q, err := planRestore(&restoreFacts{unfinished: unfinished, disks: disks, runningCluster: "b2", now: now, commandLine: noCommand})
+		require.NoError(t, err)
+		assert.Equal(t, wantName, q.name)
+		assert.Equal(t, "a1", planned.oldCluster, "b2 may be the cluster that the restore has created")
+	}
+}
+
+func TestRestoreWarnsOfPruning(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.change(func() {
+			for range 22 {
+				w.addSnapshot(oldCluster, clusterRevision)
+			}
+		})
+		assert.Contains(t, w.fails("restore "+oldSnapshot), "could prune this snapshot. To protect it, answer no, copy it to "+oldSnapshot+".keep")
+		w.change(func() { w.cronJobs[0].Spec.Suspend = new(true) })
+		assert.NotContains(t, w.fails("restore "+oldSnapshot), "could prune")
+	})
+}
+
+func TestCouldPrune(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	chosen := snapshotFile{Name: "chosen", Time: now.Add(-48 * time.Hour)}
+	files := listing{Snapshots: []snapshotFile{{Name: "older"}, chosen, {Name: "newer"}}, OtherFiles: []snapshotFile{{Name: "other"}}}
+	assert.False(t, retention{}.couldPrune(files, chosen, now))
+	assert.False(t, retention{keep: 4}.couldPrune(files, chosen, now))
+	assert.True(t, retention{keep: 3}.couldPrune(files, chosen, now))
+	assert.False(t, retention{keep: 1}.couldPrune(files, files.OtherFiles[0], now))
+	assert.False(t, retention{keep: 1, keepFor: parseDays("7d")}.couldPrune(files, chosen, now))
+	assert.True(t, retention{keepFor: parseDays("2d1h")}.couldPrune(files, chosen, now))
+}
+
+func TestRestoreNeedsSharedBackupVolume(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.change(func() { w.claims["backup"].Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce} })
+		assert.Contains(t, w.fails(restoreOldSnapshot), "is not ReadWriteMany")
+		w.wantNoChange()
+	})
+}
+
+func TestRestoreStopsIfTaskIsRemoved(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		time.AfterFunc(time.Minute, func() {
+			w.locked(func() {
+				w.set.Spec = *w.original.DeepCopy()
+				w.set.Generation++
+			})
+		})
+		assert.Contains(t, w.fails(restoreOldSnapshot), "something else has changed or removed this procedure")
+	})
+}
+
+// Once the pods have restarted, only the StatefulSet's history shows that the snapshot was already restored.
+func TestRestoringTheSameSnapshotAgainNeedsAName(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int32{1, 3} {
+		inWorldOf(t, members, func(t *testing.T, w *world) {
+			w.succeeds(restoreOldSnapshot)
+			w.change(func() {})
+			w.change(func() {})
+			_, revision := w.write()
+			assert.Contains(t, w.fails(restoreOldSnapshot), "The previous restore used the same snapshot")
+			w.wantNoChange()
+			w.wantHealthy("c2", revision)
+			w.succeeds(restoreOldSnapshot, "etcd")
+			w.wantHealthy("c3", snapshotRevision)
+			w.succeeds("restore --yes etcd-1-c1-r100.db")
+			w.wantHealthy("c4", clusterRevision)
+		})
+	}
+}
+
+func TestRestoreFinishesAtThePrompt(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {hasNoNode: true}, "etcd-2": {}})
+		w.killOnEvent(restoreOldSnapshot, "create etcd-0")
+		uncordon := func() { w.change(func() { w.volumes["etcd-1"].hasNoNode = false }) }
+		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: uncordon}, "restore")
+		require.NoError(t, r.err)
+		assert.Contains(t, r.text, "The data has already been replaced")
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestRestoreRetriesAuthentication(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.change(func() { w.rootPasswordDiffers = true })
+		assert.NotContains(t, w.fails(restoreOldSnapshot), "start the clients")
+		w.change(func() { w.rootPasswordDiffers = false })
+		assert.Contains(t, w.succeeds("restore"), "start the clients")
+		assert.Equal(t, []string{"enable authentication", "save c2"}, w.eventsLike("enable", "save"))
+	})
+}

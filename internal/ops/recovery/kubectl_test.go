@@ -1,0 +1,83 @@
+package recovery
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/start/barrier"
+	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
+	"github.com/etcdinit/etcdinit/internal/testkit/golden"
+	"github.com/etcdinit/etcdinit/seed"
+)
+
+// kubectlPlugin is a separate module, which cannot call this package without requiring all of etcd.
+const kubectlPlugin = "../../../cmd/kubectl-etcdinit/"
+
+// The plugin rebuilds the verdict from the JSON of a survey. Its own test reads the file that this one writes.
+func TestKubectlPluginVerdicts(t *testing.T) {
+	var file strings.Builder
+	seen := map[string]bool{}
+	for _, survey := range everySurveyOfThree() {
+		line := map[string]any{"remains": survey, "verdict": survey.Verdict(), "canRestart": survey.CanRestart()}
+		if survey.Newest != "" {
+			line["cluster"], line["atLeast"] = survey.Confirmation()
+		}
+		if !seen[survey.Verdict()] {
+			seen[survey.Verdict()] = true
+			require.NoError(t, json.NewEncoder(&file).Encode(line))
+		}
+	}
+	golden.Compare(t, kubectlPlugin+"testdata/verdicts.jsonl", file.String())
+}
+
+// everySurveyOfThree combines each state of a disk for three voters.
+func everySurveyOfThree() (surveys []Survey) {
+	states := []string{"empty", "intact", "moved", "damaged", "log lost"}
+	for n := range len(states) * len(states) * len(states) {
+		var all []Survivor
+		var moved []string
+		for i, state := range []string{states[n%len(states)], states[n/len(states)%len(states)], states[n/len(states)/len(states)]} {
+			s := Survivor{Name: fmt.Sprint("etcd-", i)}
+			if state != "empty" {
+				s.Position = barrier.LogPosition{
+					ClusterID: "c1", MemberID: strconv.Itoa(i), Voters: []string{"0", "1", "2"}, Term: 2, Index: uint64(10 + i),
+					Damaged: state == "damaged" || state == "log lost", LogLost: state == "log lost",
+				}
+			}
+			if state == "moved" {
+				moved = append(moved, s.Name)
+			}
+			all = append(all, s)
+		}
+		survey, _ := Summarize(all)
+		survey.Moved = moved
+		surveys = append(surveys, survey)
+	}
+	return surveys
+}
+
+// Released versions of the plugin rely on these two strings, although they are not JSON fields.
+func TestKubectlPluginConstants(t *testing.T) {
+	wantConstant := func(file, name, value string) {
+		source, err := os.ReadFile(kubectlPlugin + file)
+		require.NoError(t, err)
+		assert.Contains(t, string(source), name+" = "+strconv.Quote(value))
+	}
+	const phrase = "ready to restore"
+	facts := diagnosis.Facts{Plan: &seed.Plan{Restored: &seed.Content{}}, Recovery: &diagnosis.Recovery{Of: 1}}
+	assert.Contains(t, facts.ReadyInPlace(), phrase)
+	wantConstant("restore_steps.go", "readyToRestore", phrase)
+
+	newData, newWAL, err := seed.RebirthDirs("/data", "/wal")
+	require.NoError(t, err)
+	wantConstant("disk.go", "newDataDir", filepath.Base(newData))
+	assert.Equal(t, filepath.Join("/wal", filepath.Base(filepath.Dir(newData))), newWAL)
+}
