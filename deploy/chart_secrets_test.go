@@ -2,6 +2,9 @@ package deploy
 
 import (
 	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -118,7 +121,47 @@ func TestChartPageDisablesAuthentication(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(pages(t)["helm"], "# Change or disable authentication\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	args := []string{"-f", production, "--set", withEncryption}
-	assert.Contains(t, mustTemplate(t, "etcd", "helm", args...), "Job etcd/etcd-auth")
-	assert.NotContains(t, mustTemplate(t, "etcd", "helm", append(args, setFlags(t, section)...)...), "Job etcd/etcd-auth")
+	const otherAuthValues = "auth.existingSecretPasswordKey=a,auth.jwt.existingSecretKey=b,auth.jwt.signMethod=ES256"
+	installed := []string{"-f", production, "--set", withEncryption, "--set", otherAuthValues}
+	assert.Contains(t, mustTemplate(t, "etcd", "helm", installed...), "Job etcd/etcd-auth")
+
+	flags := setFlags(t, section)
+	if strings.Contains(section, "--reuse-values") { // helm template has no release whose values it could reuse.
+		flags = append(installed, flags...)
+	}
+	upgraded := mustTemplate(t, "etcd", "helm", flags...)
+	assert.NotContains(t, upgraded, "Job etcd/etcd-auth")
+	assert.Contains(t, upgraded, "CronJob etcd/etcd-backup")
+}
+
+func TestChartPageCopiesRootPassword(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip(err)
+	}
+	block := pagetest.Read(t, "helm/README.md").Block("move-password")
+	for name, tt := range map[string]struct {
+		kubectl, wantPassword string
+		wantFailure           bool
+	}{
+		"copied":        {kubectl: "printf real | base64", wantPassword: "real"},
+		"kubectl fails": {kubectl: "false", wantPassword: "generated", wantFailure: true},
+		"no such key":   {kubectl: "true", wantPassword: "generated", wantFailure: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			file := filepath.Join(dir, "etcd-secrets", "password")
+			require.NoError(t, os.Mkdir(filepath.Dir(file), 0o700))
+			require.NoError(t, os.WriteFile(file, []byte("generated"), 0o600))
+
+			cmd := exec.CommandContext(t.Context(), "bash", "-c", "kubectl() { "+tt.kubectl+"; }\n"+block)
+			cmd.Dir = dir
+			out, err := cmd.CombinedOutput()
+			assert.Equal(t, tt.wantFailure, err != nil, string(out))
+			password, err := os.ReadFile(file)
+			require.NoError(t, err)
+			assert.Equal(t, tt.wantPassword, string(password))
+		})
+	}
 }

@@ -62,6 +62,8 @@ func TestMoveToTLS(t *testing.T) {
 	asRoot := readme.code(t, "Authentication", "--user")
 	etcdctl(t, ns, "etcd-0", edit(t, asRoot, "PASSWORD", password)+" user list")
 
+	generateProductionKeys(t, readme)
+	zsh.succeeds(t, readme.block(t, "move-password"))
 	moveToTLS(t, readme, before)
 	assert.Equal(t, password, must(t, "cat etcd-secrets/password"))
 
@@ -77,7 +79,10 @@ func TestMoveToTLS(t *testing.T) {
 // TestMoveToTLSWithoutAuthentication moves the unchanged quick start, and cleans up after the release is uninstalled.
 func TestMoveToTLSWithoutAuthentication(t *testing.T) {
 	inManualNamespace(t)
-	moveToTLS(t, read(t, "deploy/helm/README.md"), quickStart(t))
+	readme := read(t, "deploy/helm/README.md")
+	before := quickStart(t)
+	generateProductionKeys(t, readme)
+	moveToTLS(t, readme, before)
 
 	must(t, "helm uninstall etcd --namespace etcd --wait")
 	zsh.succeeds(t, withQuickStartNames(read(t, "docs/install-kubernetes.md").block(t, "clean-up")))
@@ -85,13 +90,13 @@ func TestMoveToTLSWithoutAuthentication(t *testing.T) {
 	must(t, "kubectl create namespace etcd") // The test's own cleanup deletes it.
 }
 
-// moveToTLS takes the quick start's data to the production values. It then logs in with the password in etcd-secrets.
+// moveToTLS takes the quick start's data to the production values, with the keys in etcd-secrets. It then logs in with
+// the password from that directory.
 func moveToTLS(t *testing.T, readme *page, before memberList) {
 	t.Helper()
 	const ns = "etcd"
 	s3 := startS3(t)
-	createProductionSecrets(t, readme)
-	zsh.succeeds(t, readme.block(t, "move-password"))
+	readme.run(t, "production-secrets")
 	writeProductionValues(t, s3.EndpointURL().String())
 	save := withQuickStartNames(readme.block(t, "move-save"))
 	zsh.refuses(t, ns, save, failureWord) // There is no CronJob yet.
