@@ -29,7 +29,7 @@ func (f *File) readEnvFile(data []byte) error {
 		return fmt.Errorf("%s: %w", daemonArgs, err)
 	}
 	delete(f.Variables, daemonArgs)
-	f.blank = !hasEtcdVariables(f.Variables)
+	f.blank = !HasEtcdSettings(f.Variables)
 	if strings.HasSuffix(filepath.ToSlash(f.Path), "/"+debianFile) {
 		variables := debianDefaults()
 		maps.Copy(variables, f.Variables)
@@ -47,9 +47,8 @@ func debianDefaults() map[string]string {
 	return variables
 }
 
-// hasEtcdVariables reports whether an ETCD_* variable is set. Even one that only a wrapper reads shows
-// that the installer's etcd is in use.
-func hasEtcdVariables(variables map[string]string) bool {
+// HasEtcdSettings reports whether one of the variables configures etcd.
+func HasEtcdSettings(variables map[string]string) bool {
 	for name, value := range variables {
 		if isEtcdVariable(name) && value != "" {
 			return true
