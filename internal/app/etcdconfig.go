@@ -16,8 +16,9 @@ import (
 // or nil. Its flags count like flags of this program. readEtcdConfig fails only for a file that cannot be
 // read. The caller decides what the result's Objections mean.
 func (a *app) readEtcdConfig(c *cli.Context, command []string) (*etcdconf.Config, error) {
-	objections := a.checkVariables()
 	file, flags, err := etcdSettings(c, command)
+	hasConfigFile := file != "" || a.lookupEnv("ETCD_CONFIG_FILE") != ""
+	objections := a.checkVariables(hasConfigFile)
 	objections.Add(etcdconf.Fatal, err)
 	etcd, err := etcdconf.Read(file, flags, a.Environ)
 	if err != nil {

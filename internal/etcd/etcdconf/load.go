@@ -200,6 +200,9 @@ func (c *Config) fromFile() error {
 func (c *Config) checkIgnored(given map[string][]setting) {
 	for _, k := range inspectedKeys() {
 		for _, g := range given[k.flag] {
+			if g.origin == originVariable { // docker run --env-file keeps quotes, which are not part of the intended value.
+				g.value = strings.Trim(g.value, `"'`)
+			}
 			err := c.compare(k, g)
 			if err == nil {
 				continue
