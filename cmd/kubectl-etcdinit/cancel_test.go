@@ -60,7 +60,7 @@ func TestOtherCommandsReleaseHeldPods(t *testing.T) {
 
 func TestFinishReleasesHeldPods(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(t *testing.T, w *world) {
+	inWorld(t, func(_ *testing.T, w *world) {
 		w.killOnEvent(restoreOldSnapshot, "new cluster")
 		w.change(func() { w.pods["etcd-1"].Finalizers = []string{holdFinalizer} })
 		w.succeeds(restoreOldSnapshot)

@@ -75,7 +75,10 @@ func connect(ctx context.Context, flags *genericclioptions.ConfigFlags, o option
 	if err != nil {
 		return nil, err
 	}
-	return c, c.refresh(ctx)
+	if err := c.refresh(ctx); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // findStatefulSet returns the StatefulSet with the name or, without a name, the only one that runs etcdinit.
@@ -142,7 +145,7 @@ func (c *cluster) poll(ctx context.Context, done func() (bool, error)) error {
 		}
 		if err != nil {
 			c.user.showWait("the StatefulSet", err.Error)
-			return false, nil
+			return false, nil //nolint:nilerr // The next poll retries.
 		}
 		return done()
 	})

@@ -118,7 +118,7 @@ func (c *cluster) awaitExit(ctx context.Context, pod *core.Pod, container string
 			return false, errPodReplaced
 		case err != nil:
 			c.user.showWait(pod.Name, err.Error)
-			return false, nil
+			return false, nil //nolint:nilerr // The next poll retries.
 		case lastRun(p, container) != nil:
 			o, err = c.readOutput(ctx, p, container, wholeLogLines)
 			return true, err

@@ -29,8 +29,9 @@ func (c *cluster) compareWithSnapshots(ctx context.Context, oldCluster string, r
 		c.user.warn("%s: the pods have restarted, so the recovered revision is unknown. Check that the cluster has the last writes "+
 			"before %s (revision %d).", cannotCompare, highest.Name, highest.Revision)
 	case highest.Revision > recovered.Revision:
-		return b, withHints(fmt.Sprintf("a snapshot has writes that the recovered data lacks\n\n  recovered  revision %d\n  snapshot   revision %d"+
-			"\n\nNo new snapshot was saved. Keep the clients stopped.", recovered.Revision, highest.Revision),
+		revisions := fmt.Sprintf("  recovered  revision %d\n  snapshot   revision %d", recovered.Revision, highest.Revision)
+		return b, withHints(
+			"a snapshot has writes that the recovered data lacks\n\n"+revisions+"\n\nNo new snapshot was saved. Keep the clients stopped.",
 			"if no client has written since the recovery, run "+c.commandLine("restore", highest.Name))
 	default:
 		c.user.say("The recovered data has revision %d. No snapshot of the old cluster is newer: the highest has revision %d.",

@@ -40,7 +40,8 @@ func TestReleasedCommandLine(t *testing.T) {
 			walk(subcommand)
 		}
 	}
-	walk(newRootCommand(genericclioptions.NewConfigFlags(false /* usePersistentConfig */), newConsole(nil, io.Discard, false /* isTerminal */)))
+	flags := genericclioptions.NewConfigFlags(false /* usePersistentConfig */)
+	walk(newRootCommand(flags, newConsole(nil, io.Discard, false /* isTerminal */)))
 	slices.Sort(lines)
 	assert.Equal(t, strings.Join(releasedLines(t, "kubectl.txt"), "\n"), strings.Join(lines, "\n"))
 }

@@ -82,7 +82,8 @@ func (f *restoreFacts) check() error {
 		}
 	}
 	if unfit, found := findDisk(f.disks, f.mayNotTakePart); found && f.hasQuorum && !f.unfinished.exists() {
-		return withHints("a restore needs all members, but "+unfit.pod+" may not be able to take part\n\n"+unfit.String()+". Nothing was changed.",
+		return withHints(
+			"a restore needs all members, but "+unfit.pod+" may not be able to take part\n\n"+unfit.String()+". Nothing was changed.",
 			"repair the pod while the others still have a quorum",
 			"if its volume is lost, is damaged or has another cluster's data, run "+f.commandLine("replace", unfit.pod))
 	}

@@ -185,7 +185,8 @@ func TestUnfinishedRequestIsRenewedOnlyByName(t *testing.T) {
 		unfinished := task{container: restoreContainer, oldCluster: "a1", requestedAt: now.Add(-age).UTC().Format(time.RFC3339)}
 		disks := []disk{{pod: "etcd-0", Kind: diskValid, Rebirth: "/data/.etcdinit-rebirth"}, {pod: "etcd-1", Kind: diskValid, ClusterID: "b2"}}
 		noCommand := func(...string) string { return "" }
-		planned, q, err := planRestore(&restoreFacts{unfinished: unfinished, disks: disks, runningCluster: "b2", now: now, commandLine: noCommand})
+		facts := &restoreFacts{unfinished: unfinished, disks: disks, runningCluster: "b2", now: now, commandLine: noCommand}
+		planned, q, err := planRestore(facts)
 		require.NoError(t, err)
 		assert.Equal(t, wantName, q.name)
 		assert.Equal(t, "a1", planned.oldCluster, "b2 may be the cluster that the restore has created")
@@ -200,7 +201,9 @@ func TestRestoreWarnsOfPruning(t *testing.T) {
 				w.addSnapshot(oldCluster, clusterRevision)
 			}
 		})
-		assert.Contains(t, w.fails("restore "+oldSnapshot), "could prune this snapshot. To protect it, answer no, copy it to "+oldSnapshot+".keep")
+		text := w.fails("restore " + oldSnapshot)
+		assert.Contains(t, text, "could prune")
+		assert.Contains(t, text, "To protect it, answer no, copy it to "+oldSnapshot+".keep")
 		w.change(func() { w.cronJobs[0].Spec.Suspend = new(true) })
 		assert.NotContains(t, w.fails("restore "+oldSnapshot), "could prune")
 	})
