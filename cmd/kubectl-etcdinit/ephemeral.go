@@ -128,8 +128,19 @@ func (c *cluster) awaitExit(ctx context.Context, pod *core.Pod, container string
 		case time.Now().After(deadline), p.Status.Phase == core.PodFailed:
 			return false, errors.New("the pod cannot start a container: " + c.describe(ctx, p))
 		}
-		c.user.showWait(pod.Name, func() string { return c.describe(ctx, p) })
+		c.user.showWait(pod.Name, func() string { return c.describeStart(ctx, p, container) })
 		return false, nil
 	})
 	return o, err
+}
+
+// describeStart says why a container is not running yet. The state of the pod's other containers is not the cause.
+func (c *cluster) describeStart(ctx context.Context, p *core.Pod, container string) string {
+	if isUnschedulable(p) {
+		return c.describe(ctx, p)
+	}
+	if containerStatus(p, container).State.Waiting != nil {
+		return c.describeContainer(ctx, p, container)
+	}
+	return container + " has not started"
 }

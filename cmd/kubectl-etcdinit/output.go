@@ -104,6 +104,10 @@ func (o output) err() error {
 
 // lastMessage returns the first line of the latest message. A member's own container may log in the console format.
 func (o output) lastMessage() string {
+	// A container's status lags behind its log, so it may still seem to be running.
+	if endsWithResult := strings.HasSuffix(o.text, "\n}\n"); endsWithResult && o.status == 0 {
+		return "etcdinit has printed its result"
+	}
 	if len(o.entries) > 0 {
 		return o.entries[len(o.entries)-1].headline()
 	}
