@@ -3,10 +3,13 @@ package repotest
 import (
 	"path"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // pluginCommandLine is a command of the kubectl plugin that a page tells the reader to run.
@@ -15,22 +18,48 @@ type pluginCommandLine struct {
 	arguments string
 }
 
-// pluginCommandLines returns the commands that start with a flag. A mere name, such as
-// "kubectl etcdinit restore", is included only if it is in a block of commands.
+// pluginCommandLines returns the commands in shell blocks, and those in running text that start with a flag.
+// It leaves out a mere name, such as "kubectl etcdinit restore".
 func pluginCommandLines(t *testing.T) []pluginCommandLine {
 	t.Helper()
-	command := regexp.MustCompile("(?m)^ *kubectl etcdinit ([^&|\n]+)|`kubectl etcdinit (-[^`]+)`")
+	inBlock := regexp.MustCompile(`kubectl etcdinit ([^&|\n]+)`)
+	inText := regexp.MustCompile("`kubectl etcdinit (-[^`]+)`")
 	var lines []pluginCommandLine
 	for _, name := range files(t) {
 		if path.Ext(name) != ".md" {
 			continue
 		}
-		for _, match := range command.FindAllStringSubmatch(read(t, name), -1) {
-			lines = append(lines, pluginCommandLine{page: name, arguments: match[1] + match[2]})
+		page := pagetest.Read(t, name)
+		matches := inText.FindAllStringSubmatch(page.Text, -1)
+		for _, block := range page.All("sh") {
+			matches = append(matches, inBlock.FindAllStringSubmatch(block.Text, -1)...)
+		}
+		for _, match := range matches {
+			lines = append(lines, pluginCommandLine{page: name, arguments: match[1]})
 		}
 	}
 	require.NotEmpty(t, lines)
 	return lines
+}
+
+// Most of these commands are in running text, where no test runs them.
+func TestPagesUseExistingPluginCommands(t *testing.T) {
+	enterRoot(t)
+	released := read(t, "api/released/kubectl.txt")
+	selection := regexp.MustCompile(`(-n|--statefulset) \S+`)
+	placeholder := regexp.MustCompile(`\b[A-Z]+\b`)
+	for _, line := range pluginCommandLines(t) {
+		arguments := placeholder.ReplaceAllString(selection.ReplaceAllString(line.arguments, ""), "")
+		words, flags, _ := strings.Cut(arguments, "--")
+		command := strings.Join(strings.Fields("kubectl etcdinit "+words), " ")
+		assert.Contains(t, released, command+"\n", line.page)
+		for flag := range strings.FieldsSeq(flags) {
+			flag = strings.TrimPrefix(flag, "--")
+			if flag != "help" {
+				assert.Contains(t, released, command+" --"+flag+" ", line.page)
+			}
+		}
+	}
 }
 
 // With a default namespace, a reader who misses one edit would destroy a neighbouring cluster.
