@@ -189,6 +189,13 @@ pod_processes() {
 # no_etcd N: the kubelet has stopped the pod.
 no_etcd() { ! pod_processes "$1"; }
 
+# has_prefix N: the manifest runs etcdinit, and can never start an empty cluster.
+has_prefix() {
+	sh_on "$1" 'cat /etc/kubernetes/manifests/etcd.yaml'
+	saw '- /usr/bin/etcdinit'
+	saw --initial-cluster-state=existing
+}
+
 # lose_disks N...: these nodes come back with an empty data directory.
 lose_disks() {
 	local n

@@ -58,30 +58,8 @@ cat docs/hosts/kubeadm.md docs/recovery-kubeadm.md >"$kubeadm_pages"
 
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
-bucket='' endpoint='' # its location in S3, and the server
-s3_id=hosts s3_secret=secret-of-the-hosts
+bucket='' # its location in S3
 snapshot='' old_cluster='' # choose_snapshot sets them
-
-# sh_on N COMMANDS: run commands on a machine. Their output is in $dir/last, and is shown if they fail.
-sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }
-
-# sh_every COMMANDS: the same on all machines at once.
-sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $1"; }; }
-
-# refused N COMMANDS: paste a block, without set -e. It must report that a check has failed.
-refused() {
-	! on "$1" bash -c "$2" >"$dir/last" 2>&1 || fail "machine $1: this is not refused: $2"
-	saw FAILED
-}
-
-# refused_everywhere COMMANDS: the same on all machines.
-refused_everywhere() {
-	local n
-	for n in "${machines[@]}"; do refused "$n" "$1"; done
-}
-
-# saw TEXT: the last commands have printed it.
-saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
 
 # on_page TEXT: the current kind's page has it as inline code.
 on_page() { grep -qF -- "\`$1\`" "$page" || fail "$page lacks $1"; }
@@ -154,19 +132,8 @@ start_machines() {
 		cp -r "$packages" "$dir/$n/tree/srv/etcdinit/dist/"
 		cp "$tools/etcd-3.6/etcdctl" "$dir/$n/tree/opt/"
 		echo 'path-exclude=/usr/share/doc/*' >"$dir/$n/tree/etc/dpkg/dpkg.cfg.d/excludes"
-		boot "$n"
 	done
-	for n in "${machines[@]}"; do until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running; done
-}
-
-# power_off N...: cut the power of these machines.
-power_off() {
-	local n
-	for n in "$@"; do
-		pkill -KILL -P "${booted[$n]}" || true
-		wait "${booted[$n]}" || true
-		unset "booted[$n]"
-	done
+	boot_and_wait "${machines[@]}"
 }
 
 stop_machines() {
@@ -180,7 +147,7 @@ before_the_prefix() {
 	backups=$(commands backups)
 	[ "$kind" != kubespray ] || backups=$(commands root-backups)
 	put before
-	sh_every "$(block docs/install-systemd.md deb)"
+	install_package
 	[ "$kind" = kubeadm ] || sh_every "$(commands file)"
 	healthy
 	saw "$1"
@@ -207,19 +174,11 @@ forecast() {
 	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
 }
 
-# s3_request ARGUMENT...: curl with the keys of the lab's S3 server.
-s3_request() { ip netns exec "$lab-53" curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u $s3_id:$s3_secret "$@"; }
-
 # s3_with_encryption: start an S3 server, and let all machines save encrypted snapshots to it, as backup.md says.
 s3_with_encryption() {
 	local n
-	bucket=s3://backups/$kind endpoint=http://192.0.2.53:8333
-	if [ ${#servers[@]} = 0 ]; then
-		ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$s3_id AWS_SECRET_ACCESS_KEY=$s3_secret \
-			tools/pinned/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
-		servers+=($!)
-		until_ok 90 "the bucket" s3_request -X PUT $endpoint/backups
-	fi
+	bucket=s3://backups/$kind
+	[ ${#servers[@]} != 0 ] || s3_up
 	for n in "${machines[@]}"; do
 		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup-reference.md | sed "s/KEY-ID/$s3_id/; s/SECRET/$s3_secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
 	done

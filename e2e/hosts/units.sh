@@ -156,8 +156,7 @@ detach_broken() {
 	sh_on "$n" "$(block docs/operations.md detach)"
 	[ "$(on "$n" systemctl show etcd -P ActiveState)" != activating ] || fail "the detached member still waits to join"
 	power_off "$n"
-	boot "$n"
-	until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running
+	boot_and_wait "$n"
 	sh_on "$n" 'test ! -e /var/lib/etcd/member'
 	[ -z "$(on "$n" find /var/lib/etcdinit /var/lib/prometheus -name '*.prom')" ] || fail "the detached member keeps its last metrics"
 

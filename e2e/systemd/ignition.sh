@@ -65,8 +65,8 @@ ignite() {
 }
 ignition_fail() { grep -E '^(INFO|CRITICAL)' "$dir/ignition.log" >&2 || true; fail "Ignition $*"; }
 
-# refused N CAUSE: Ignition fails on standard input, which shows that the root is as strict as the real system.
-refused() {
+# ignition_refuses N CAUSE: Ignition fails on standard input, which shows that the root is as strict as the real system.
+ignition_refuses() {
 	! ignite "$1" || ignition_fail "succeeds despite: $2"
 	grep -q "$2" "$dir/ignition.log" || ignition_fail "does not report: $2"
 }
@@ -96,8 +96,8 @@ add_vendor_user $coreos
 add_vendor_user $flatcar
 mount --bind -o ro "$dir/$flatcar/tree/usr" "$dir/$flatcar/tree/usr"
 
-refused $coreos usermod < <(example; echo 'passwd: {users: [{name: etcd, shell: /sbin/nologin}]}')
-refused $flatcar 'read-only file system' < <(example)
+ignition_refuses $coreos usermod < <(example; echo 'passwd: {users: [{name: etcd, shell: /sbin/nologin}]}')
+ignition_refuses $flatcar 'read-only file system' < <(example)
 rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d,tmpfiles.d} # what that attempt has written
 
 example | ignite $coreos || ignition_fail "fails beside the system's own user etcd"

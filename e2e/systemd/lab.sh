@@ -1,5 +1,6 @@
 # lab.sh: machines for the stages systemd and hosts: real systemd as PID 1 of booted roots (systemd-nspawn), each in a
 # network namespace of its own, on one bridge with a DNS server. To be sourced.
+# It also contains the helpers that several scripts share. Those that run a page's commands need readme.sh.
 #
 # Everything has $lab in its name and is removed by lab_down: processes, mounts, namespaces,
 # cgroups.
@@ -19,6 +20,7 @@ declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
 nameserver=
 servers=() # other processes beside the machines
+endpoint=http://192.0.2.53:8333 s3_id=lab s3_secret=secret-of-the-lab # the S3 server
 
 fail() { echo "$suite: $*" >&2; exit 1; }
 step() { echo "$suite: $(printf '%4d s' $SECONDS)  $*"; }
@@ -144,6 +146,88 @@ until_ok() {
 		[ $SECONDS -lt $end ] || { cat "$dir/last" >&2; fail "$what: not within the time"; }
 		sleep 0.5
 	done
+}
+
+# sh_on N COMMANDS: run commands on a machine. Their output is in $dir/last, and is shown if they fail.
+sh_on() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }
+
+# sh_every COMMANDS: the same on all machines at once.
+sh_every() { every sh -ec "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $1"; }; }
+
+# refused N COMMANDS: paste a block, without set -e. It must report that a check has failed.
+refused() {
+	! on "$1" bash -c "$2" >"$dir/last" 2>&1 || fail "machine $1: this is not refused: $2"
+	saw FAILED
+}
+
+# refused_everywhere COMMANDS: the same on all machines.
+refused_everywhere() {
+	local n
+	for n in "${machines[@]}"; do refused "$n" "$1"; done
+}
+
+# saw TEXT: the last commands have printed it.
+saw() { grep -qF -- "$1" "$dir/last" || { cat "$dir/last" >&2; fail "the output lacks: $1"; }; }
+
+# must N BLOCK [PAGE]: the manual's commands on one machine.
+must() { on "$1" sh -ec "$(block "${3-docs/install-systemd.md}" "$2")" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "$2: the commands fail"; }; }
+
+# boot_and_wait N...: boot these machines, and wait until each has finished its startup.
+boot_and_wait() {
+	local n
+	for n in "$@"; do boot "$n"; done
+	for n in "$@"; do until_ok 90 "the boot of machine $n" on "$n" systemctl is-system-running; done
+}
+
+# reboot_all: all machines at once.
+reboot_all() {
+	local n
+	every systemctl reboot 2>/dev/null || true
+	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; boot "$n"; done
+}
+
+# shut_down: an orderly shutdown of all machines.
+shut_down() {
+	local n
+	every systemctl poweroff 2>/dev/null || true
+	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
+}
+
+# power_off N...: cut the power of these machines.
+power_off() {
+	local n
+	for n in "$@"; do
+		pkill -KILL -P "${booted[$n]}" || true
+		wait "${booted[$n]}" || true
+		unset "booted[$n]"
+	done
+}
+
+# install_package: etcdinit's .deb, by the manual's command.
+install_package() { every sh -c "$(block docs/install-systemd.md deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not install"; }; }
+
+# snapshots: the names of the files on the shared volume.
+snapshots() { ls -A "$dir/shared/snapshots"; }
+
+# save_by_service N: run the packaged service once.
+save_by_service() { on "$1" systemctl start etcdinit-snapshot || { on "$1" journalctl -u etcdinit-snapshot -n 30 >&2; fail "the snapshot service fails"; }; }
+
+# promotion_done N: the promotion has run to its end since etcd's last start, with status 0.
+promotion_done() {
+	on "$1" sh -ec 'show() { systemctl show "$1" -P "$2"; }
+		[ "$(show etcdinit-promote ExecMainExitTimestampMonotonic)" -gt "$(show etcd ExecMainStartTimestampMonotonic)" ]
+		[ "$(show etcdinit-promote ExecMainStatus)" = 0 ]'
+}
+
+# s3_request ARGUMENT...: curl with the keys of the lab's S3 server.
+s3_request() { ip netns exec "$lab-53" curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u $s3_id:$s3_secret "$@"; }
+
+# s3_up: start the S3 server, with the bucket "backups".
+s3_up() {
+	ip netns exec "$lab-53" env AWS_ACCESS_KEY_ID=$s3_id AWS_SECRET_ACCESS_KEY=$s3_secret \
+		tools/pinned/seaweedfs/serve "$dir/s3" 192.0.2.53 8333 >"$dir/s3.log" 2>&1 &
+	servers+=($!)
+	until_ok 90 "the bucket" s3_request -X PUT $endpoint/backups
 }
 
 # install_node_exporter: Debian's package, which lab_download has fetched, on all machines.

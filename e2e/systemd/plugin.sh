@@ -15,9 +15,9 @@ plugin_units() {
 	install_etcd
 	install_package
 	plugin_files
-	quietly 91 'cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/'
-	quietly 92 "cp cmdb.java.sh cmdb; $(block "$readme" config-file | grep -v '^systemctl daemon-reload')"
-	quietly 93 "cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/
+	sh_on 91 'cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/'
+	sh_on 92 "cp cmdb.java.sh cmdb; $(block "$readme" config-file | grep -v '^systemctl daemon-reload')"
+	sh_on 93 "cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/
 		$(block "$readme" oneshot | sed 's/ && systemctl enable --now etcd$//')"
 	every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.yaml /etc/etcd/etcd.yaml
 
@@ -41,7 +41,7 @@ plugin_units() {
 	set_up start $plugin_page
 	until_ok 60 "a healthy cluster" on 91 sh -ec "$(block "$plugin_page" members)"
 	grep -q '3 of 3 voters are healthy$' "$dir/last" || { cat "$dir/last" >&2; fail "members does not print the page's line"; }
-	quietly 91 'systemctl start etcdinit-defrag'
+	sh_on 91 'systemctl start etcdinit-defrag'
 	for n in "${machines[@]}"; do
 		on "$n" journalctl -u etcd -u etcdinit -u etcdinit-defrag --no-pager >"$dir/journal-$n"
 		! grep -F replace-with-your-token "$dir/journal-$n" || fail "the journal contains the plugin's token"

@@ -21,7 +21,7 @@ promotion_machine() {
 		listen-client-urls: http://127.0.0.1:2379
 	END
 	echo ETCDINIT_SIZE=1 >"$root$settings"
-	quietly $promotion_host 'systemctl enable etcdinit-promote'
+	sh_on $promotion_host 'systemctl enable etcdinit-promote'
 }
 
 # promotion_drop_in UNIT LINE...: replace this test's [Service] settings for the unit.
@@ -46,22 +46,22 @@ promotion_crash_etcd() {
 # promotion_follows EVENT: etcd runs again, and a promotion succeeds after that start.
 promotion_follows() {
 	until_ok 60 "etcd after $1" promotion_property_is etcd SubState running
-	until_ok 60 "the promotion after $1" own_promotion_done $promotion_host
+	until_ok 60 "the promotion after $1" promotion_done $promotion_host
 }
 
 # promotion_keeps_restart_delay SETUP: after a crash, systemd waits for RestartSec=.
 promotion_keeps_restart_delay() {
 	promotion_drop_in etcd Restart=on-failure RestartSec=1h
-	quietly $promotion_host 'systemctl restart etcd'
+	sh_on $promotion_host 'systemctl restart etcd'
 	promotion_follows "a restart"
 	promotion_crash_etcd
 	sleep 3 # A cancelled delay restarts etcd at once.
 	promotion_property_is etcd SubState auto-restart 2>"$dir/last" || fail "$1: etcd did not wait for RestartSec=; its state is $(cat "$dir/last")"
-	quietly $promotion_host 'systemctl stop etcd'
+	sh_on $promotion_host 'systemctl stop etcd'
 	until_ok 30 "the end of all jobs after a stop" promotion_has_no_jobs
 
 	promotion_drop_in etcd Restart=on-failure RestartSec=1s
-	quietly $promotion_host 'systemctl reset-failed; systemctl start etcd'
+	sh_on $promotion_host 'systemctl reset-failed; systemctl start etcd'
 	promotion_follows "a start"
 	promotion_crash_etcd
 	promotion_follows "a crash"
@@ -77,38 +77,38 @@ promotion_stops_with_failed_etcd() {
 
 # promotion_stops_with_failed_dependency: etcd never leaves the state inactive if etcdinit.service fails.
 promotion_stops_with_failed_dependency() {
-	quietly $promotion_host 'systemctl stop etcd'
+	sh_on $promotion_host 'systemctl stop etcd'
 	promotion_drop_in etcdinit Restart=no ExecStartPre=/bin/false
 	! on $promotion_host systemctl start etcd 2>/dev/null || fail "the start has not failed"
 	until_ok 30 "the end of all jobs after a failed dependency" promotion_has_no_jobs
 
 	promotion_drop_in etcdinit
-	quietly $promotion_host 'systemctl start etcd'
+	sh_on $promotion_host 'systemctl start etcd'
 	promotion_follows "a start after a failed dependency"
 	step "promotion: it stops waiting if a dependency of etcd fails"
 }
 
 # promotion_hangs: restart etcd with a promotion that never finishes. The next promotion works.
 promotion_hangs() {
-	quietly $promotion_host 'touch /run/hang; systemctl reset-failed; systemctl restart etcd'
+	sh_on $promotion_host 'touch /run/hang; systemctl reset-failed; systemctl restart etcd'
 	until_ok 60 "a promotion that hangs" on $promotion_host sh -c 'grep -x sleep /proc/$(systemctl show etcdinit-promote -P MainPID)/comm'
 	on $promotion_host rm /run/hang
 }
 
 # promotion_on_old_systemd: the units as systemd before 249 reads them, without StopPropagatedFrom=.
 promotion_on_old_systemd() {
-	quietly $promotion_host 'systemctl stop etcd; sed -i /^StopPropagatedFrom=/d /usr/lib/systemd/system/etcdinit-promote*.service'
+	sh_on $promotion_host 'systemctl stop etcd; sed -i /^StopPropagatedFrom=/d /usr/lib/systemd/system/etcdinit-promote*.service'
 	promotion_drop_in etcdinit-promote ExecStart= \
 		"ExecStart=/bin/sh -c 'test ! -e /run/hang || exec sleep infinity; exec etcdinit promote --wait'"
 
 	promotion_drop_in etcd Restart=no
 	promotion_hangs
-	quietly $promotion_host 'systemctl restart etcd'
+	sh_on $promotion_host 'systemctl restart etcd'
 	promotion_follows "a restart during a promotion"
 
 	promotion_hangs
 	promotion_crash_etcd
-	quietly $promotion_host 'systemctl start etcd'
+	sh_on $promotion_host 'systemctl start etcd'
 	promotion_follows "a crash during a promotion, and a manual start"
 
 	promotion_drop_in etcd Restart=on-failure RestartSec=1s
@@ -117,7 +117,7 @@ promotion_on_old_systemd() {
 	promotion_follows "a crash during a promotion"
 
 	promotion_hangs
-	quietly $promotion_host 'systemctl stop etcd'
+	sh_on $promotion_host 'systemctl stop etcd'
 	until_ok 30 "the end of all jobs after a stop" promotion_has_no_jobs
 	step "promotion: it also follows each start without StopPropagatedFrom="
 }
@@ -127,14 +127,14 @@ promotion() {
 	promotion_machine
 
 	install -D -m 0644 deploy/systemd/oneshot/etcd.conf "$drop_in"
-	quietly $promotion_host 'systemctl enable etcdinit'
+	sh_on $promotion_host 'systemctl enable etcdinit'
 	promotion_keeps_restart_delay oneshot
 	promotion_stops_with_failed_dependency
-	quietly $promotion_host 'systemctl stop etcd; systemctl disable etcdinit'
+	sh_on $promotion_host 'systemctl stop etcd; systemctl disable etcdinit'
 
 	own_lines ini 1 | sed 's|/usr/local/bin/|/usr/bin/|' >"$drop_in"
 	promotion_keeps_restart_delay "the page's drop-in"
 	promotion_stops_with_failed_etcd
 	promotion_on_old_systemd
-	own_poweroff
+	shut_down
 }

@@ -80,13 +80,13 @@ playbook_refusals() {
 	! play || play_fail "succeeds without an inventory"
 
 	cp "$dir"/etcd-server*.deb "$dir/83/tree/srv/"
-	quietly 83 'dpkg -i /srv/etcd-server*.deb; systemctl is-active etcd'
+	sh_on 83 'dpkg -i /srv/etcd-server*.deb; systemctl is-active etcd'
 	play_refuses "Another etcd.*/lib/systemd/system/etcd.service"
-	quietly 83 'systemctl disable --now etcd; dpkg --remove etcd-server; mv /var/lib/etcd/default /var/lib/etcd/debian'
+	sh_on 83 'systemctl disable --now etcd; dpkg --remove etcd-server; mv /var/lib/etcd/default /var/lib/etcd/debian'
 
-	quietly 82 "mkdir /etc/etcd; printf 'ETCDINIT_SIZE=3\n ETCDINIT_SIZE=\"5\"' >$settings"
+	sh_on 82 "mkdir /etc/etcd; printf 'ETCDINIT_SIZE=3\n ETCDINIT_SIZE=\"5\"' >$settings"
 	play_refuses 'has ETCDINIT_SIZE=..5.., not 3'
-	quietly 82 "rm $settings; echo 'data-dir: /srv/moved' >/etc/etcd/etcd.yaml"
+	sh_on 82 "rm $settings; echo 'data-dir: /srv/moved' >/etc/etcd/etcd.yaml"
 	play_refuses '< data-dir: /srv/moved'
 	every test ! -e /usr/bin/etcdinit || fail "a refused run has installed the package"
 	on 82 rm /etc/etcd/etcd.yaml
@@ -99,16 +99,16 @@ playbook_refusals() {
 playbook_bootstrap() {
 	# The first host already waits for the wrong domain, the second has a setting of its own, and the third
 	# has the size of an earlier inventory.
-	quietly 81 "$(block "$manual" exec | sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
-	quietly 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
-	quietly 83 "printf '%s\n' '# BEGIN etcdinit playbook' ETCDINIT_SIZE=1 '# END etcdinit playbook' >$settings"
+	sh_on 81 "$(block "$manual" exec | sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
+	sh_on 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
+	sh_on 83 "printf '%s\n' '# BEGIN etcdinit playbook' ETCDINIT_SIZE=1 '# END etcdinit playbook' >$settings"
 	play_passes --forks 1
-	quietly 83 'etcdinit members'
+	sh_on 83 'etcdinit members'
 	put ansible
 	healthy ansible
 	every sh -ec ". $settings; test \$ETCDINIT_SIZE = 3" || fail "a host lacks the size"
-	quietly 81 'grep wrong /etc/etcd/etcd.yaml.*~'
-	quietly 82 ". $settings; test \$ETCDINIT_IF_RUNNING = replace"
+	sh_on 81 'grep wrong /etc/etcd/etcd.yaml.*~'
+	sh_on 82 ". $settings; test \$ETCDINIT_IF_RUNNING = replace"
 	[ "$(on 82 stat -c %a "$settings")" = 600 ] || fail "the playbook has changed the mode of $settings"
 	step "Ansible: the corrected run boots the cluster with one fork, and keeps the hosts' settings"
 
@@ -123,11 +123,11 @@ playbook_rolling_change() {
 	echo 'listen-metrics-urls: http://127.0.0.1:2381' >>"$workstation_clone/deploy/systemd/config-file/etcd.yaml"
 
 	# While the first member cannot start, a restart of another one would cost the quorum.
-	quietly 81 'systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/away'
+	sh_on 81 'systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/away'
 	ready=$(etcd_time 82 ActiveEnter)
 	play_refuses 'has an empty data directory'
 	[ "$(etcd_time 82 ActiveEnter)" = "$ready" ] || fail "the playbook has restarted a member while another was down"
-	quietly 81 'mv -T /var/lib/etcd/away /var/lib/etcd/default'
+	sh_on 81 'mv -T /var/lib/etcd/away /var/lib/etcd/default'
 
 	# This run changes no file, and must still make up for those restarts.
 	play_passes
@@ -145,7 +145,7 @@ with_playbook() {
 	playbook_refusals
 	playbook_bootstrap
 	playbook_rolling_change
-	own_poweroff
+	shut_down
 }
 
 # user_data_script: the script that cloud-init makes of runcmd, with the lab's domain and downloads.
@@ -157,11 +157,11 @@ user_data_script() {
 # adds_only_the_size N COMMANDS: they add the size to a file without a final newline, and keep an existing size.
 adds_only_the_size() {
 	local restore=ETCDINIT_RESTORE_SNAPSHOT=$location/
-	quietly "$1" "printf ETCDINIT_SIZE=5 >$settings"
-	quietly "$1" "$2"
+	sh_on "$1" "printf ETCDINIT_SIZE=5 >$settings"
+	sh_on "$1" "$2"
 	[ "$(on "$1" cat "$settings")" = ETCDINIT_SIZE=5 ] || fail "an existing size was overridden by: $2"
-	quietly "$1" "printf $restore >$settings"
-	quietly "$1" "$2"
+	sh_on "$1" "printf $restore >$settings"
+	sh_on "$1" "$2"
 	[ "$(on "$1" cat "$settings")" = "$restore"$'\nETCDINIT_SIZE=3' ] || fail "the size was not added after the restore by: $2"
 }
 
@@ -169,14 +169,14 @@ adds_only_the_size() {
 ignition_size() {
 	sed '1,/name: size.conf/d; /contents:/d' $examples/butane.yaml |
 		install -D -m 0644 /dev/stdin "$dir/$1/tree/etc/systemd/system/etcd.service.d/size.conf"
-	quietly "$1" "rm $settings; systemctl daemon-reload; systemctl restart etcd"
-	quietly "$1" "runuser -u etcd -- grep -x ETCDINIT_SIZE=3 $settings"
+	sh_on "$1" "rm $settings; systemctl daemon-reload; systemctl restart etcd"
+	sh_on "$1" "runuser -u etcd -- grep -x ETCDINIT_SIZE=3 $settings"
 	adds_only_the_size "$1" 'systemctl restart etcd'
 }
 
 with_user_data() {
 	local script status=0
-	quietly $workstation "unshare --net cloud-init schema --config-file $examples/cloud-init.yaml"
+	sh_on $workstation "unshare --net cloud-init schema --config-file $examples/cloud-init.yaml"
 	script=$(user_data_script)
 	[[ $script != *https://* ]] || fail "the user data downloads from another host: $script"
 	unprovisioned_machines 84 85 86
@@ -185,17 +185,17 @@ with_user_data() {
 	until_ok 90 "a cluster from the user data" every etcdinit members
 	put user-data
 
-	quietly 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
+	sh_on 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
 	adds_only_the_size 85 "$script"
-	quietly 85 'grep "# mine" /etc/etcd/etcd.yaml; grep "# mine" /etc/systemd/system/etcd.service'
+	sh_on 85 'grep "# mine" /etc/etcd/etcd.yaml; grep "# mine" /etc/systemd/system/etcd.service'
 	ignition_size 86
 	healthy user-data
 
-	quietly 84 'etcdinit members remove etcd-3'
+	sh_on 84 'etcdinit members remove etcd-3'
 	on 84 etcdinit members >"$dir/last" 2>&1 || status=$?
 	[ $status = 34 ] || { cat "$dir/last" >&2; fail "members exits with $status although a member is missing"; }
 	every test ! -e /var/log/cloud-init.log || fail "cloud-init's services have run"
-	own_poweroff
+	shut_down
 	step "cloud-init: the user data is valid, boots a cluster, and keeps existing settings"
 }
 
@@ -207,6 +207,6 @@ provisioning() {
 	with_playbook
 	with_user_data
 	machines=("$workstation")
-	own_poweroff
+	shut_down
 	echo "ci: the playbook and the user data have each booted a cluster; their scenarios took $((SECONDS - started)) s"
 }

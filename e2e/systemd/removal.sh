@@ -42,20 +42,17 @@ unwanted_etcd_server() {
 	cp "$dir"/etcd-server*.deb "$dir/$n/tree/srv/"
 	printf '%s\n' '[Service]' Type=notify 'ExecStart=/usr/local/bin/etcd --data-dir /var/lib/etcd' '[Install]' WantedBy=multi-user.target \
 		>"$dir/$n/tree/etc/systemd/system/etcd.service"
-	quietly "$n" 'systemctl enable --now etcd; /usr/local/bin/etcdctl put kept data'
+	sh_on "$n" 'systemctl enable --now etcd; /usr/local/bin/etcdctl put kept data'
 	install_package
-	quietly "$n" 'dpkg -i /srv/etcd-server*.deb; apt-mark auto etcd-server'
+	sh_on "$n" 'dpkg -i /srv/etcd-server*.deb; apt-mark auto etcd-server'
 
-	quietly "$n" "$(block "$packages" keep-etcd-server)"
-	quietly "$n" 'apt-get -y purge --autoremove etcdinit; test -x /usr/bin/etcd'
-	quietly "$n" "$(block "$packages" remove-etcd-server)"
-	quietly "$n" 'test ! -e /usr/bin/etcd; systemctl is-active etcd'
-	quietly "$n" "apt-get -y purge '~c'"
+	sh_on "$n" "$(block "$packages" keep-etcd-server)"
+	sh_on "$n" 'apt-get -y purge --autoremove etcdinit; test -x /usr/bin/etcd'
+	sh_on "$n" "$(block "$packages" remove-etcd-server)"
+	sh_on "$n" 'test ! -e /usr/bin/etcd; systemctl is-active etcd'
+	sh_on "$n" "apt-get -y purge '~c'"
 	! on "$n" dpkg -s etcd-server >/dev/null 2>&1 || fail "the cleanup has not purged etcd-server"
-	quietly "$n" 'getent passwd etcd; systemctl is-enabled etcd; systemctl restart etcd'
+	sh_on "$n" 'getent passwd etcd; systemctl is-enabled etcd; systemctl restart etcd'
 	[ "$(on "$n" /usr/local/bin/etcdctl get --print-value-only kept)" = data ] || fail "the data is gone with etcd-server"
 	step "an unwanted etcd-server is removed, and a later purge leaves the data"
 }
-
-# quietly N COMMANDS: run commands on a machine, and show their output only if they fail.
-quietly() { on "$1" sh -ec "$2" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "machine $1: this fails: $2"; }; }

@@ -92,13 +92,9 @@ start_machines() {
 		machine "$n"
 		mkdir -p "$dir/$n/tree/srv/etcdinit/dist/packages"
 		cp "$dir"/older/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
-		boot "$n"
 	done
-	for n in "${machines[@]}"; do until_ok 60 "the boot of machine $n" on "$n" systemctl is-system-running; done
+	boot_and_wait "${machines[@]}"
 }
-
-# install_package: etcdinit's .deb, by the manual's command.
-install_package() { every sh -c "$(block $manual deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not install"; }; }
 
 # install_etcd: the current etcd, as from its release.
 install_etcd() {
@@ -149,13 +145,6 @@ exposure() {
 }
 exposed=0
 
-# reboot_all: all machines at once.
-reboot_all() {
-	local n
-	every systemctl reboot 2>/dev/null || true
-	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; boot "$n"; done
-}
-
 # reboot_without_dns: etcdinit has finished on each, and etcd runs; whether
 # the members find each other is up to who else knows their names.
 reboot_without_dns() {
@@ -178,7 +167,7 @@ full_root_disk() {
 	on "$n" systemctl restart etcd || { on "$n" journalctl -u etcd -u etcdinit -n 10 >&2; fail "a full root disk stops the restart"; }
 	healthy "$1"
 	must "$n" location
-	save "$n"
+	save_by_service "$n"
 	[ -n "$(snapshots)" ] || fail "a full root disk stops the backup"
 	rm -r "$dir/shared/snapshots"
 	on "$n" umount "${full[@]}"
@@ -393,8 +382,7 @@ with_debian() {
 	step "the packaged service has saved a snapshot of Debian's etcd"
 	lose_disk etcd
 	step "a lost disk is refused with 42"
-	every systemctl poweroff 2>/dev/null || true
-	for n in "${machines[@]}"; do wait "${booted[$n]}" || true; unset "booted[$n]"; done
+	shut_down
 }
 
 # current_machines: three machines with the package and the current etcd.
@@ -483,7 +471,7 @@ forms() {
 		exec) exposure etcd.service "(exec/etcd.service)" ;;
 		esac
 		[ "$(on 21 stat -c %U:%a /var/lib/etcd)" = etcd:700 ] || fail "$form: /var/lib/etcd is $(on 21 stat -c %U:%a /var/lib/etcd)"
-		quietly 21 'grep ^etcdinit_member /var/lib/etcdinit/etcdinit.prom'
+		sh_on 21 'grep ^etcdinit_member /var/lib/etcdinit/etcdinit.prom'
 		full_root_disk $form
 		reboot_without_dns
 		records
