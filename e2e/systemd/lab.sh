@@ -15,6 +15,7 @@ new_lab() {
 }
 new_lab
 base_root=$dir/base # the common root of new machines
+debs=$dir # the downloaded packages, which later labs share
 debian=12 # the release that the machines run
 declare -A booted # machine → the process of its systemd-nspawn
 machines=() # those that "every" speaks to
@@ -43,13 +44,13 @@ lab_root() {
 	mv "$dir/root.tar" "$1"
 }
 
-# lab_download PACKAGE...: download packages of the machines' release, which may differ from this host's, to $dir.
+# lab_download PACKAGE...: download packages of the machines' release, which may differ from this host's, to $debs.
 lab_download() {
 	local apt=(apt-get -qq -o "Dir::Etc::SourceList=$base_root/etc/apt/sources.list" -o Dir::Etc::SourceParts=/dev/null
 		-o "Dir::Etc::TrustedParts=$base_root/etc/apt/trusted.gpg.d" -o "Dir::State=$dir/apt" -o Dir::State::status=/dev/null
 		-o "Dir::Cache=$dir/apt" -o Acquire::Languages=none)
 	mkdir -p "$dir/apt/lists/partial"
-	(cd "$dir" && "${apt[@]}" update && "${apt[@]}" download "$@") >"$dir/apt.log" 2>&1 ||
+	(cd "$debs" && "${apt[@]}" update && "${apt[@]}" download "$@") >"$dir/apt.log" 2>&1 ||
 		{ cat "$dir/apt.log" >&2; fail "Debian's packages could not be fetched"; }
 	rm -r "$dir/apt"
 }
@@ -233,7 +234,7 @@ s3_up() {
 # install_node_exporter: Debian's package, which lab_download has fetched, on all machines.
 install_node_exporter() {
 	local n
-	for n in "${machines[@]}"; do cp "$dir"/prometheus-node-exporter_*.deb "$dir/$n/tree/srv/"; done
+	for n in "${machines[@]}"; do cp "$debs"/prometheus-node-exporter_*.deb "$dir/$n/tree/srv/"; done
 	every sh -c 'dpkg -i /srv/prometheus-node-exporter_*.deb' >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "node_exporter does not install"; }
 }
 
