@@ -89,7 +89,6 @@ func (c *console) ask(ctx context.Context, prompt string) (string, error) {
 		}
 		return line, nil
 	case <-ctx.Done():
-		c.say("")
 		return "", ctx.Err()
 	}
 }

@@ -116,7 +116,7 @@ func (c *cluster) inspect(ctx context.Context, p *core.Pod) disk {
 		err = errors.New("etcdinit inspect did not finish within " + inspectLimit.String())
 	}
 	if err != nil {
-		d = disk{Reason: oneLine(err.Error())}
+		d = disk{Reason: strings.TrimSuffix(oneLine(err.Error()), ".")}
 	}
 	d.pod = p.Name
 	if d.hasCommitted() {

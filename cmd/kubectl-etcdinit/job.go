@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,8 +18,6 @@ const (
 	// clientLabel is on the chart's job pods, and names their StatefulSet. The chart shortens a long CronJob name.
 	clientLabel = "etcdinit-client-of"
 )
-
-var errNoCronJob = errors.New("no CronJob was found")
 
 // job is a CronJob that runs etcdinit.
 type job struct {
@@ -58,7 +55,7 @@ func (c *cluster) findJob(ctx context.Context, suffix string, command ...string)
 		}
 	}
 	if len(labelled) != 1 {
-		return nil, fmt.Errorf("%w with the name %s\n\nhint: if it has another name, pass --cronjob NAME", errNoCronJob, name)
+		return nil, withHints("no CronJob was found with the name "+name, "if it has another name, pass --cronjob NAME")
 	}
 	return labelled[0], nil
 }

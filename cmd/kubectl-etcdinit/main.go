@@ -42,9 +42,10 @@ func main() {
 	if err == nil {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "error:", err)
 	if ctx.Err() != nil {
+		fmt.Fprintln(os.Stderr, "\nerror:", err) // The terminal has echoed ^C.
 		os.Exit(exitInterrupted)
 	}
+	fmt.Fprintln(os.Stderr, "error:", err)
 	os.Exit(exitFailure)
 }

@@ -113,8 +113,11 @@ func (c *cluster) describeContainer(ctx context.Context, p *core.Pod, container 
 		return oneLine(container + " has not started: " + status.State.Waiting.Reason + " " + status.State.Waiting.Message)
 	case isTaskName(container), isInit:
 		return container + ": " + c.lastMessage(ctx, p, container)
-	case s != nil && container == s.etcd.Name:
-		return "the container " + container + " is not ready: " + c.lastMessage(ctx, p, container)
+	case s != nil && container == s.container.Name:
+		// With exec, the log may end with any line of etcd, which seldom shows the cause.
+		if message := c.lastMessage(ctx, p, container); strings.HasPrefix(message, "waiting:") {
+			return container + ": " + message
+		}
 	}
 	return "the container " + container + " is not ready"
 }

@@ -53,7 +53,8 @@ func (c *cluster) readRetention(ctx context.Context, b *backupJob) (r retention)
 	if text := c.readJobSetting(ctx, b, "keep-for"); text != "" {
 		r.keepFor = max(parseDays(text), time.Nanosecond)
 	}
-	if r == (retention{}) && len(b.container().EnvFrom) > 0 { // A Secret may have the settings.
+	mayComeFromEnvFrom := len(b.container().EnvFrom) > 0 && findVariable(b.container(), variableOf("keep")) == nil
+	if r == (retention{}) && mayComeFromEnvFrom {
 		r.keep = 1
 	}
 	return r

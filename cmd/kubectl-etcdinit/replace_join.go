@@ -41,8 +41,11 @@ func (c *cluster) join(ctx context.Context, pod string, isOutgoing func(*core.Po
 		return err
 	}
 	err = c.poll(ctx, func() (bool, error) {
+		if isReady(c.pod(pod)) {
+			return true, nil
+		}
 		c.user.showWait(pod, func() string { return c.describe(ctx, c.pod(pod)) })
-		return isReady(c.pod(pod)), nil
+		return false, nil
 	})
 	if err != nil {
 		return err

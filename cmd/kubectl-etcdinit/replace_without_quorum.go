@@ -43,8 +43,11 @@ func (c *cluster) emptyVolumeDuringTask(ctx context.Context, pod string) error {
 	}
 	// The PVC exists for as long as its pod, which never ends on a node that is down.
 	err = c.poll(ctx, func() (bool, error) {
+		if !exists(old) || c.pod(pod).UID != old.UID {
+			return true, nil
+		}
 		c.user.showWait(pod, func() string { return c.describe(ctx, c.pod(pod)) })
-		return !exists(old) || c.pod(pod).UID != old.UID, nil
+		return false, nil
 	})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 )
 
@@ -287,4 +288,23 @@ func TestRestoreRetriesAuthentication(t *testing.T) {
 		assert.Contains(t, w.succeeds("restore"), "start the clients")
 		assert.Equal(t, []string{"enable authentication", "save c2"}, w.eventsLike("enable", "save"))
 	})
+}
+
+func TestRetentionFromVariables(t *testing.T) {
+	t.Parallel()
+	fromSecret := []core.EnvFromSource{{SecretRef: &core.SecretEnvSource{}}}
+	for _, test := range []struct {
+		container core.Container
+		want      retention
+	}{
+		{container: core.Container{}, want: retention{}},
+		{container: core.Container{Env: []core.EnvVar{{Name: "ETCDINIT_KEEP", Value: "24"}}}, want: retention{keep: 24}},
+		{container: core.Container{Env: []core.EnvVar{{Name: "ETCDINIT_KEEP", ValueFrom: &core.EnvVarSource{}}}}, want: retention{keep: 1}},
+		{container: core.Container{EnvFrom: fromSecret}, want: retention{keep: 1}},
+		{container: core.Container{EnvFrom: fromSecret, Env: []core.EnvVar{{Name: "ETCDINIT_KEEP"}}}, want: retention{}},
+	} {
+		b := &backupJob{job: &job{cronJob: &batch.CronJob{}}}
+		b.template().Spec.Containers = []core.Container{test.container}
+		assert.Equal(t, test.want, new(cluster).readRetention(t.Context(), b))
+	}
 }

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -136,7 +134,7 @@ func (c *cluster) replaceTask(ctx context.Context, seen task, added additions) e
 	}
 	options := meta.PatchOptions{FieldManager: fieldManager}
 	if _, err := c.client.AppsV1().StatefulSets(c.set.Namespace).Patch(ctx, c.set.Name, types.JSONPatchType, patch, options); err != nil {
-		return errors.Join(fmt.Errorf("cannot change the StatefulSet: %w", err), errors.New("\nhint: fix the cause, and run the command again"))
+		return withHints("cannot change the StatefulSet: "+err.Error(), "fix the cause, and run the command again")
 	}
 	return c.poll(ctx, func() (bool, error) { return c.isTemplateObserved(), nil })
 }
