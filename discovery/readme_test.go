@@ -11,15 +11,13 @@ import (
 // TestSourcesInManual checks that the manual has an example of each scheme, and that all are valid.
 func TestSourcesInManual(t *testing.T) {
 	withoutExample := everything()
-	for _, page := range []string{"../docs/dns.md", "srv/README.md"} {
-		for _, block := range pagetest.Read(t, page).All("text source") {
-			for source := range strings.FieldsSeq(block.Text) {
-				if _, err := everything().Open(source, discovery.Env{}); err != nil {
-					t.Errorf("%s: example %s: %v", page, source, err)
-				}
-				scheme, _, _ := strings.Cut(source, ":")
-				delete(withoutExample, scheme)
+	for _, block := range pagetest.Read(t, "../docs/dns.md").All("text source") {
+		for source := range strings.FieldsSeq(block.Text) {
+			if _, err := everything().Open(source, discovery.Env{}); err != nil {
+				t.Errorf("example %s: %v", source, err)
 			}
+			scheme, _, _ := strings.Cut(source, ":")
+			delete(withoutExample, scheme)
 		}
 	}
 	for scheme := range withoutExample {

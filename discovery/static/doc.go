@@ -8,5 +8,5 @@
 //	provider, err := registry.Open("static:?peer=a=http://192.0.2.10:2380&peer=b=http://192.0.2.11:2380", discovery.Env{})
 //	peers, err := discovery.Await(context.Background(), provider, discovery.AwaitOptions{})
 //
-// See docs/dns.md for the options and errors.
+// See docs/dns.md for the options.
 package static

@@ -64,7 +64,7 @@ func write(version, dir string) error {
 
 func findManual() (manual, error) {
 	files := manual{}
-	for _, folder := range []string{"docs", "deploy", "plugins", "discovery"} {
+	for _, folder := range []string{"docs", "deploy", "plugins"} {
 		err := fs.WalkDir(os.DirFS("."), folder, func(name string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return err
