@@ -1,6 +1,10 @@
 {{- /*
 The request to restore in place. Its values are in the pod template, not in the ConfigMap, so that each changed
-request restarts the last pod. That pod checks the snapshot while the others serve.
+request restarts the last pod. That pod checks the snapshot while the others serve. With a partition above 0,
+deleted pods would return without the request.
+
+The chart never looks up the cluster's ID, and never computes the time. The next upgrade would otherwise request
+a restore over the new cluster.
 */ -}}
 {{- define "etcd.restoreInPlaceEnv" -}}
 {{- $request := .Values.restoreInPlace -}}

@@ -20,7 +20,14 @@ const (
 )
 
 // lock is a lease with a fixed ID, which etcd grants only once. A lease has no owner, so a run
-// touches it only while its own grant cannot have expired.
+// touches it only while its own grant cannot have expired. No key is written, so the revision stays
+// the same and no watcher sees an event. The lock does not cover etcdctl defrag, or a restart that
+// begins during a step.
+//
+// etcd does not grant leases while the alarm NOSPACE is active, so a run then does not take the lock. It
+// still waits for a lock that was taken before the alarm. Two runs that check the voters at the same
+// instant can then defragment two members simultaneously, leaving only one of three members available.
+// No data is at risk, and the alarm has already stopped all writes.
 type lock struct {
 	// until is when the lease expires at the earliest. It is zero if this run does not hold the lock.
 	until time.Time
