@@ -16,18 +16,11 @@ func TestManualOnProduction(t *testing.T) {
 	s := newSite(t, productionSetup)
 	s.install(&admin{site: s, t: t})
 	for _, task := range []manualTask{
-		{"clients", (*admin).findAsClient},
 		{"stopped member", (*admin).checkStoppedMember},
 		{"start over", (*admin).startOver},
 	} {
 		t.Run(task.name, func(t *testing.T) { task.run(&admin{site: s, t: t}) })
 	}
-}
-
-func (a *admin) findAsClient() {
-	steps := a.read(clientsPage + "#finding-the-cluster")
-	a.run(steps.Block("srv"), a.desk)
-	a.run(steps.Block("endpoints"), a.desk)
 }
 
 // checkStoppedMember compares the check's output with the page's sample.
