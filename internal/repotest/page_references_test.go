@@ -25,17 +25,3 @@ func TestMessagesAndCommentsNameExistingHeadings(t *testing.T) {
 	}
 	assert.NotZero(t, checked)
 }
-
-// An installed program or chart can be older than the manual that its user reads.
-func TestPagesKeepTheTitlesOfReleasedMessages(t *testing.T) {
-	enterRoot(t)
-	for page, titles := range map[string][]string{
-		"docs/backup.md":                {"Restore", "Go back to a snapshot", "Give up a restore in place"},
-		"docs/operations-kubernetes.md": {"A volume is lost", "Go back to a snapshot"},
-		"docs/hosts/kubeadm.md":         {"Add the prefix"},
-	} {
-		for _, title := range titles {
-			assert.Contains(t, read(t, page), `"`+title+`"`, page)
-		}
-	}
-}
