@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -135,9 +136,9 @@ func hostsExample(c *cluster, h *lab.Host) string {
 	page := pagetest.Read(c.t, installPage)
 	h.MustRun("sh", "-ec", page.Block("certificates"))
 	awaitOutput(c, h, pagetest.Read(c.t, securityPage).Block("names"), "etcd\n")
-	_, config, _ := strings.Cut(page.Block("configure"), "/etc/etcd/etcd.yaml <<'END' &&\n")
-	config, _, _ = strings.Cut(config, "END\n")
-	return config
+	config, err := os.ReadFile("../deploy/systemd/production/etcd.yaml")
+	require.NoError(c.t, err)
+	return string(config)
 }
 
 func chartExample(c *cluster, h *lab.Host) string {
