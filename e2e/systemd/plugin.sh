@@ -16,7 +16,7 @@ plugin_units() {
 	install_package
 	plugin_files
 	sh_on 91 'cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/'
-	sh_on 92 "cp cmdb.java.sh cmdb; $(block "$readme" config-file | grep -v '^systemctl daemon-reload')"
+	sh_on 92 "cp cmdb.java.sh cmdb; $(drop_in_commands config-file)"
 	sh_on 93 "cp cmdb.js cmdb; install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/
 		$(block "$readme" oneshot | sed 's/ && systemctl enable --now etcd$//')"
 	every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.yaml /etc/etcd/etcd.yaml

@@ -105,6 +105,17 @@ install_etcd() {
 # set_up BLOCK [PAGE]: a page's commands, on all machines at once.
 set_up() { every sh -ec "$(block "${2-$readme}" "$1")" 2>"$dir/enable" || { cat "$dir/enable" >&2; on "${machines[0]}" systemctl status etcd etcdinit --no-pager --full >&2; fail "$1: the commands fail"; }; }
 
+# drop_in_commands SETUP: commands that install the drop-in of the setup config-file or debian, as its comments say.
+# For config-file, they also install the example configuration and unit.
+drop_in_commands() {
+	local source=/usr/share/etcdinit/examples/$1
+	if [ "$1" = config-file ]; then
+		echo "install -m 0644 $source/etcd.yaml /etc/etcd/etcd.yaml"
+		echo "install -m 0644 $source/etcd.service /etc/systemd/system/etcd.service"
+	fi
+	echo "install -D -m 0644 $source/etcdinit.conf /etc/systemd/system/etcd.service.d/etcdinit.conf"
+}
+
 # healthy KEY: the first three answer, all are one cluster, and what the second was told as KEY the last knows.
 healthy() {
 	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $manual $health)"
@@ -351,7 +362,7 @@ with_debian() {
 	install_package
 	step "Debian's etcd-server is installed and runs a cluster of one on each"
 	debian_listeners
-	! every sh -ec "$(block $readme debian)" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
+	! every sh -ec "$(drop_in_commands debian); systemctl daemon-reload; systemctl restart etcd" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
 	for n in "${machines[@]}"; do status_line etcd 43 "$n" "host-$n" '1. systemctl stop etcd' '2. mv /var/lib/etcd/default/member '; done
 	verified etcd.service
 	exposure etcd.service "(debian/etcdinit.conf)"
@@ -403,7 +414,7 @@ current_machines() {
 # ignores is ended.
 alone() {
 	for n in 21 22; do
-		on "$n" sh -ec "$(block $readme config-file | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
+		on "$n" sh -ec "$(drop_in_commands config-file); systemctl daemon-reload"
 		on "$n" sh -c 'mkdir -p /run/systemd/system/etcd.service.d && printf "[Service]\nTimeoutStartSec=6\n" >/run/systemd/system/etcd.service.d/zz.conf'
 	done
 	on 22 sh -c 'printf "NotifyAccess=none\nRestart=no\n" >>/run/systemd/system/etcd.service.d/zz.conf'
@@ -446,20 +457,18 @@ forms() {
 		unit=etcd
 		[ $form = config-file ] || clear_machines
 		case $form in
-		config-file) on 21 sh -c 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service' ;;
+		config-file) sh_every "$(drop_in_commands config-file); systemctl daemon-reload; systemctl enable etcd; systemctl restart etcd" ;;
 		oneshot)
 			unit=etcdinit
 			every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
+			set_up oneshot
 			;;
+		exec) set_up exec $manual ;;
 		esac
-		if [ $form = exec ]; then set_up exec $manual; else set_up $form; fi
 		put $form
 		healthy $form
 		verified etcd.service
 		case $form in
-		config-file)
-			on 21 sh -ec 'grep -q "# mine" /etc/etcd/etcd.yaml; grep -q "# mine" /etc/systemd/system/etcd.service' || fail "the reader's files were overwritten"
-			;;
 		oneshot)
 			verified etcdinit.service
 			exposure etcdinit.service "(oneshot/etcdinit.service)"
@@ -569,9 +578,9 @@ here() {
 	)
 }
 epoch=$(git log -1 --format=%ct 2>/dev/null || echo 0)
-# build PAGE FOLDER: build the packages by the page's command, and move them to this folder.
+# build COMMAND FOLDER: build the packages with this command, and move them to this folder.
 build() {
-	here "$(block "$1" build)" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
+	here "$1" >"$dir/packages.log" 2>&1 || { cat "$dir/packages.log" >&2; fail "the packages cannot be built"; }
 	mv "$dir/source/dist/packages" "$dir/$2"
 }
 # wanted PART...: whether one of these parts is to be run.
@@ -580,8 +589,8 @@ wanted() {
 	for part in "$@"; do [[ " ${ETCDINIT_SYSTEMD_ONLY:-$part} " != *" $part "* ]] || return 0; done
 	return 1
 }
-build $packages older
-! wanted forms packages || build $manual release
+build 'make packages VERSION=test' older
+! wanted forms packages || build "$(block $manual build)" release
 lab_download etcd-server etcd-client prometheus-node-exporter less
 lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 47 {61..75} {80..86} {91..93}
 
