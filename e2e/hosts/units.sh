@@ -195,12 +195,12 @@ manual_restore() {
 	sh_on "$n" 'grep STATE=.new /etc/etcd/etcd.conf; systemctl restart etcd'
 	until_ok 30 "the forecast with manual://" shows "$n" forecast 'if all disks are lost: wait'
 	sh_on "$n" "$lose"
-	sh_on "$n" "$(commands start)"
+	sh_on "$n" "$(block docs/recovery.md restart)"
 	healthy
 	save patroni
 
 	sh_every "$lose"
-	sh_every "$(commands start)"
+	sh_every "$(block docs/recovery.md restart)"
 	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep "running cluster"'
 	sh_every 'test ! -e /var/lib/etcd/member'
 	sh_every "$(recovery_commands restore)"
@@ -232,7 +232,7 @@ start_over() {
 # adopt FILE [REPLACE-AFTER]: the page's steps, on hosts whose settings are in this file.
 adopt() {
 	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
-	start=$(block docs/recovery.md disk)$'\n'$(commands start)
+	start=$(block docs/recovery.md disk)$'\n'$(block docs/recovery.md restart)
 	[ "$kind" != kubespray ] || start=${start/-o etcd /} # its etcd runs as root
 	before_the_prefix "$1"
 	for n in "${machines[@]}"; do
@@ -251,7 +251,7 @@ adopt() {
 	id=$(member_id "$n")
 	sh_on "$n" "$lose"
 	sh_on "$n" "$start"
-	until_ok 60 "a readable wait" shows "$n" log --replace-after
+	until_ok 60 "a readable wait" on "$n" sh -c "journalctl -u etcd -n 40 --no-pager | grep -F -- --replace-after | grep -vF '\"msg\"'"
 	sh_on "$n" "echo ETCDINIT_REPLACE_AFTER=${2-5s} >>/etc/etcd/etcdinit.env"
 	sh_on "$n" 'systemctl stop etcd'
 	sh_on "$n" "$start"
