@@ -43,24 +43,16 @@ quick: ## run only the unit tests that need no etcd, compiler or long wait
 cover: ## write unit (COVER_UNIT) and e2e (COVER_E2E) test coverage to bin/cover.out (requires root on Linux)
 	@set -euo pipefail; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
 	chmod 0711 "$$dir"; mkdir -p bin; mkdir -m 1777 "$$dir/counters"; \
-	ETCDINIT_TEST_ALL=1 $(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
+	ETCDINIT_TEST_STAGE=ci $(GO) test -count=1 -timeout 0 -coverpkg ./... -coverprofile "$$dir/unit" $(COVER_UNIT); \
 	ETCDINIT_E2E_COVER=$$dir/counters ETCDINIT_E2E=required $(GO) test -tags e2e -count=1 -timeout 0 -parallel 4 -run '$(value COVER_E2E)' ./e2e; \
 	$(GO) tool covdata textfmt -i "$$dir/counters" -o "$$dir/e2e"; \
 	{ cat "$$dir/unit"; tail -n +2 "$$dir/e2e"; } | grep -vE '/(e2e|tools|testkit|[a-z]*test|etcdinit-demo)/' >bin/cover.out; \
 	echo "Never reached, or only in runs that end with exec or a kill:"; \
 	$(GO) tool cover -func bin/cover.out | awk '$$NF == "0.0%" || $$1 == "total:"'
 
-# The tests that rewrite a generated file if UPDATE_GENERATED=1, and their packages.
-GENERATORS := API|ChartCopies|DecideTable|Golden|GoldenWaits|KubectlPluginVerdicts|PlanPrints|ReadmeFlags|ResolvedGolden|Scripts|StockWAL
-GENERATORS := $(GENERATORS)|ReleasedChartValues|ReleasedCommandLine|ReleasedMetrics|ReleasedSourceNames
-GENERATOR_PACKAGES := ./cmd/etcdinit ./deploy ./internal/app ./internal/app/outputs ./internal/etcd/etcdconf \
-	./internal/repotest ./internal/start/decision ./internal/start/diagnosis ./seed \
-	./internal/ops/health ./internal/ops/promotion ./internal/ops/recovery ./internal/ops/removal \
-	./internal/start/agent ./internal/start/forecast ./internal/start/launch
-
 .PHONY: generate
 generate: ## regenerate the golden files, the tables in the docs, the lists in api/ and the files copied into the chart
-	UPDATE_GENERATED=1 $(GO) test -count=1 -run '^Test($(GENERATORS))$$' $(GENERATOR_PACKAGES)
+	tests=$$($(GO) run ./tools/stagetests generate) && UPDATE_GENERATED=1 $(GO) test -count=1 $$tests
 
 .PHONY: lint
 lint: ## run golangci-lint, go mod tidy, shellcheck, flake8 and mypy

@@ -26,6 +26,7 @@ import (
 //
 // ETCDINIT_BOOT_CASES is the number of cases, and ETCDINIT_BOOT_SEED the seed of the first.
 func TestBootDifferential(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	first := numberFromEnv(t, "ETCDINIT_BOOT_SEED", 0)
 	cases := numberFromEnv(t, "ETCDINIT_BOOT_CASES", uint64(listMistakes))

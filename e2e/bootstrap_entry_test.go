@@ -14,6 +14,7 @@ import (
 // TestStoredEntryKeepsWorking has single members whose data a new cluster would not get from their settings.
 // They restart, recover and restore all the same.
 func TestStoredEntryKeepsWorking(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		storedURL, list string

@@ -1,4 +1,4 @@
-//go:build e2e && consul
+//go:build e2e
 
 package e2e
 
@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
@@ -56,6 +57,7 @@ func forwardWithoutEDNS(c *cluster) {
 
 // TestConsul boots a cluster from Consul as docs/dns.md describes it, and replaces a lost disk.
 func TestConsul(t *testing.T) {
+	ci.OnlyIn(t, ci.Consul)
 	t.Parallel()
 	page := pagetest.Read(t, "../docs/dns.md")
 	source := strings.Trim(strings.TrimPrefix(span(t, page, "--discovery 'srv://service.consul"), "--discovery "), "'")

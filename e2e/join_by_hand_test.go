@@ -80,6 +80,7 @@ func (u *stockUnits) wantNoJoinUntil(run *lab.Proc, text string) {
 
 // TestLaggingSurvivor: the only member that runs has been down since before the lost member first started.
 func TestLaggingSurvivor(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	for _, version := range minors(lab.Newest) {
 		t.Run(version, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 // TestReplaceAfterMove moves a stock cluster from names to addresses without a restart, and deletes the names.
 // The voters still advertise them when a disk is lost.
 func TestReplaceAfterMove(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	const warning = "voters advertise peer URLs that the cluster does not list"
 	for _, feed := range []string{"auto", "off"} {

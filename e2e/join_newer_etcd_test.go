@@ -8,13 +8,14 @@ import (
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // TestReplaceWithANewerEtcd: a cluster that is newer than the linked library gets its member back
 // with a copied database. With a minor that etcdinit does not know, the warning comes before the
 // removal, and the data is left to etcd.
 func TestReplaceWithANewerEtcd(t *testing.T) {
-	onlyInMatrix(t)
+	ci.OnlyIn(t, ci.Matrix)
 	t.Parallel()
 	unknown := etcdversion.OfMinor(etcdversion.NewestMinor + 1).String()
 	for declared, words := range map[string][]string{

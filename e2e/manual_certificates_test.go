@@ -14,6 +14,7 @@ import (
 
 // TestManualCertificatesAreStrict checks the pages' certificates as Python does from 3.13 on.
 func TestManualCertificatesAreStrict(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	const verify = "openssl verify -x509_strict -CAfile ca.crt *.crt"
 	install := pagetest.Read(t, installPage)

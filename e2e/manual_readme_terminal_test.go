@@ -61,6 +61,7 @@ func wantWholeBlock(t *testing.T, page *pagetest.Page, screen string) {
 
 // TestReadmeInTerminals boots as root, closes the terminals, and goes on with the example unit's command.
 func TestReadmeInTerminals(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	m, readme := newMachines(t), pagetest.Read(t, "../README.md")
 	initCommand, etcdCommand := readmeCommands(t)
@@ -116,6 +117,7 @@ func TestReadmeInTerminals(t *testing.T) {
 
 // TestInterruptedWaitInTerminal also checks that an explicit format gets no sentences.
 func TestInterruptedWaitInTerminal(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	m := newMachines(t)
 	initCommand, _ := readmeCommands(t)
@@ -130,6 +132,7 @@ func TestInterruptedWaitInTerminal(t *testing.T) {
 
 // TestReadmeWithMistakes makes a newcomer's mistakes, one after another, on the same disks.
 func TestReadmeWithMistakes(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	m := newMachines(t)
 	initCommand, etcdCommand := readmeCommands(t)
@@ -177,6 +180,7 @@ func TestReadmeWithMistakes(t *testing.T) {
 
 // TestRootWithoutCapabilities boots on directories that another user has opened to all, as for a container.
 func TestRootWithoutCapabilities(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	m := newMachines(t)
 	for i, capabilities := range []string{"-all", "-all,+chown", "-chown"} {

@@ -15,6 +15,7 @@ import (
 // TestManualKeepsSecrets pastes the blocks that write secrets into interactive shells, twice or with
 // a wrong file. Each slip must be reported, and no secret may be lost.
 func TestManualKeepsSecrets(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	install := pagetest.Read(t, installPage)
 	operations := pagetest.Read(t, operationsPage)

@@ -48,6 +48,7 @@ var commonTasks = []manualTask{
 }
 
 func TestManualOnQuickStart(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	followManual(t, quickStartSetup, commonTasks)
 }

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // TestPrefixRestoresOneCluster loses all disks of a stock cluster whose lists are those that kubeadm and
 // kubespray leave. The result must be what the last restart has forecast.
 func TestPrefixRestoresOneCluster(t *testing.T) {
+	forEveryChange(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		unitStyle
@@ -27,7 +29,7 @@ func TestPrefixRestoresOneCluster(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.inMatrix {
-				onlyInMatrix(t)
+				ci.OnlyIn(t, ci.Matrix)
 			}
 			t.Parallel()
 			c := newCluster(t, tt.shape)

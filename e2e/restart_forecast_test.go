@@ -28,6 +28,7 @@ func TestForecastDifferential(t *testing.T) {
 	cases := numberFromEnv(t, "ETCDINIT_FORECAST_CASES", 24)
 	for parity, name := range []string{"plain", "secure"} {
 		t.Run(name, func(t *testing.T) {
+			forEveryChangeIf(t, name == "plain")
 			t.Parallel()
 			c := newForecastCluster(t, name == "secure")
 			outcomes := make(map[string]int)

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 	"github.com/etcdinit/etcdinit/seed"
 	"github.com/etcdinit/etcdinit/seed/internal/snapfile"
 )
@@ -29,7 +30,7 @@ type readCase struct {
 	arrange func(*testing.T, seed.Spec)
 	readers []string
 	shows   string // a part of the first reader's result, which proves that the case is what its name says
-	sample  string // matches the calls of the first reader that also fail without ETCDINIT_CRASH
+	sample  string // matches the calls of the first reader that also fail outside the stage crash
 }
 
 func readCases() []readCase {
@@ -210,10 +211,11 @@ func worthFailing(c *call) bool {
 }
 
 // TestFailedReads fails each system call of a reader in turn. The result is then the true one, or an
-// error that names the failure. Without ETCDINIT_CRASH, only a sample of the calls fails.
+// error that names the failure. Outside the stage crash, only a sample of the calls fails.
 func TestFailedReads(t *testing.T) {
+	ci.AlsoIn(ci.Crash)
 	short(t)
-	all := os.Getenv("ETCDINIT_CRASH") != ""
+	all := ci.In(ci.Crash)
 	for _, tt := range readCases() {
 		if !all && tt.sample == "" {
 			continue
@@ -270,8 +272,9 @@ func failRead(t *testing.T, h helper, root string, act action, truth traced) {
 
 // TestFailedReadsOfSettle: the swap of a recovery loses neither the old data nor the new, and blames neither.
 func TestFailedReadsOfSettle(t *testing.T) {
+	ci.AlsoIn(ci.Crash)
 	short(t)
-	all := os.Getenv("ETCDINIT_CRASH") != ""
+	all := ci.In(ci.Crash)
 	sc := scenario{layout: 1, do: stepSettle}
 	run := sc.arrange(t)
 	run.Reads = true

@@ -5,6 +5,8 @@ package clients
 import (
 	"testing"
 	"time"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // write is one that the server has acknowledged.
@@ -29,6 +31,7 @@ func wroteSince(writes []write, since time.Time) bool {
 }
 
 func TestLongestStall(t *testing.T) {
+	ci.AlsoIn(ci.Clients)
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	writes := []write{{at: at(1)}, {at: at(10)}, {at: at(14)}, {at: at(15)}, {at: at(40)}}
 	for _, tt := range []struct{ from, to, want int64 }{{9, 16, 4}, {3, 16, 7}, {9, 21, 6}, {20, 30, 10}} {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // mutantLimit is how many schedules may be played to find one.
@@ -22,7 +23,7 @@ const mutantLimit = 16
 // TestTortureMutants builds in faults that must be found. With ETCDINIT_TORTURE_BINARY, that
 // program has all of them.
 func TestTortureMutants(t *testing.T) {
-	onlyInLongRun(t)
+	ci.OnlyIn(t, ci.Torture)
 	for _, p := range mutants() {
 		t.Run(p.name, func(t *testing.T) {
 			need(t)

@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // TestTortureMissedStart plays that task alone, for a third and a fourth voter.
 func TestTortureMissedStart(t *testing.T) {
-	onlyInLongRun(t)
+	ci.OnlyIn(t, ci.Torture)
 	need(t)
 	for seed := uint64(1); seed <= 4; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {

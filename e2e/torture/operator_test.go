@@ -3,6 +3,7 @@
 package torture
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/base/phrase"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 const (
@@ -71,11 +73,8 @@ type site struct {
 
 // TestTortureHistories plays seeded operator histories. operator_check_test.go has the checks.
 func TestTortureHistories(t *testing.T) {
-	text := os.Getenv("ETCDINIT_TORTURE_HISTORIES")
-	if text == "" {
-		onlyInLongRun(t)
-		text = defaultHistories
-	}
+	ci.OnlyIn(t, ci.Torture)
+	text := cmp.Or(os.Getenv("ETCDINIT_TORTURE_HISTORIES"), defaultHistories)
 	need(t)
 	list := parseSeeds(t, "ETCDINIT_TORTURE_HISTORIES", text)
 	var mu sync.Mutex

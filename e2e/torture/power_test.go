@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 const (
@@ -45,10 +46,8 @@ func (a *counts) add(b counts) {
 // TestTorturePowerCuts cuts the power of clusters of etcd 3.5 to 3.7. No healthy disk may be refused,
 // and no acknowledged write may be lost.
 func TestTorturePowerCuts(t *testing.T) {
+	ci.OnlyIn(t, ci.Torture)
 	text := os.Getenv("ETCDINIT_TORTURE_CUTS")
-	if text == "" {
-		onlyInLongRun(t)
-	}
 	want, err := strconv.Atoi(cmp.Or(text, strconv.Itoa(defaultCuts)))
 	if err != nil || want < 1 {
 		t.Fatalf("ETCDINIT_TORTURE_CUTS=%s: want a number from 1 on", text)

@@ -3,6 +3,7 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 const (
@@ -149,11 +151,8 @@ func parseSeeds(t *testing.T, variable, text string) []uint64 {
 
 // TestTorture plays schedules; no answer may be lost or contradict another one.
 func TestTorture(t *testing.T) {
-	one := os.Getenv("ETCDINIT_TORTURE_SEED")
-	if one == "" && os.Getenv("ETCDINIT_TORTURE_SEEDS") == "" {
-		t.Skip("skipped: ETCDINIT_TORTURE_SEEDS=64 runs 64 schedules, four side by side, in some 8 minutes; ETCDINIT_TORTURE_SEED=1 runs one")
-	}
-	if one != "" {
+	ci.OnlyIn(t, ci.Torture)
+	if one := os.Getenv("ETCDINIT_TORTURE_SEED"); one != "" {
 		seed, err := strconv.ParseUint(one, 10, 64)
 		if err != nil || seed < 1 {
 			t.Fatalf("ETCDINIT_TORTURE_SEED=%s: want a number from 1 on", one)
@@ -163,7 +162,7 @@ func TestTorture(t *testing.T) {
 		judge(t, play(t, s, etcdinit, true))
 		return
 	}
-	playAll(t, parseSeeds(t, "ETCDINIT_TORTURE_SEEDS", os.Getenv("ETCDINIT_TORTURE_SEEDS"))).print(t)
+	playAll(t, parseSeeds(t, "ETCDINIT_TORTURE_SEEDS", cmp.Or(os.Getenv("ETCDINIT_TORTURE_SEEDS"), "64"))).print(t)
 }
 
 // playAll plays and judges the schedules of these seeds.
@@ -179,14 +178,6 @@ func playAll(t *testing.T, list []uint64) *tally {
 		t.Errorf("%d of %d schedules were played", len(all.verdicts), len(list))
 	}
 	return all
-}
-
-// onlyInLongRun skips the test unless many schedules are asked for.
-func onlyInLongRun(t *testing.T) {
-	t.Helper()
-	if os.Getenv("ETCDINIT_TORTURE_SEEDS") == "" || os.Getenv("ETCDINIT_TORTURE_SEED") != "" {
-		t.Skip("skipped: it runs where ETCDINIT_TORTURE_SEEDS is set, and ETCDINIT_TORTURE_SEED is not")
-	}
 }
 
 // need skips the test if no cluster can be made here.
@@ -207,7 +198,7 @@ func judge(t *testing.T, v *verdict) {
 	for _, f := range v.findings {
 		t.Errorf("finding %s: %s", f.kind, f.text)
 	}
-	t.Logf("again: ETCDINIT_TORTURE_SEED=%d\n%s%s", v.s.seed, v.s, strings.Join(v.log, "\n"))
+	t.Logf("TestTorture repeats this with ETCDINIT_TORTURE_SEED=%d\n%s%s", v.s.seed, v.s, strings.Join(v.log, "\n"))
 }
 
 // tally is the result of a run with many schedules.

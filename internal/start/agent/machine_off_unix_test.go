@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 )
 
@@ -66,7 +67,7 @@ func (o *offCluster) AddLearner(ctx context.Context, urls []string) (etcdclient.
 // TestMachineOff: the machine of a member is off, so each question to it takes its whole time. That must not
 // make the answers of the others too old to act on.
 func TestMachineOff(t *testing.T) {
-	slow(t)
+	ci.OnlyIn(t, ci.Slow)
 	t.Parallel()
 	for _, tt := range []struct {
 		name    string

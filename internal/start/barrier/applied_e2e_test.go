@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // growingEtcd is a real cluster of one, and the barrier of the node that it is going to add.
@@ -66,6 +67,7 @@ func (e growingEtcd) beginSlowWrite(t *testing.T) {
 
 // TestLogStateAgainstEtcd gets each of the three known answers from every minor.
 func TestLogStateAgainstEtcd(t *testing.T) {
+	ci.AlsoIn(ci.E2E)
 	for n := etcdversion.OldestMinor; n <= etcdversion.NewestTestedMinor; n++ {
 		minor := etcdversion.OfMinor(n).String()
 		t.Run(minor+"/without a leader", func(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"hash/maphash"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
-	"testing"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/ci"
 )
 
 // ErrTooLarge comes from a move for which the model has no room. The search skips that move.
@@ -160,10 +160,6 @@ func (e Result[M]) Ends() string {
 	return s
 }
 
-// Variable is the variable that says how far to search: "" a little, for every go test; "ci"
-// in the CI stage; "full" for about a quarter of an hour.
-const Variable = "ETCDINIT_SIMULATION"
-
 // Effort is how many worlds are visited for a start that is searched completely and for one
 // that is not, how many random steps are made, and one world in how many is settled.
 type Effort struct {
@@ -171,20 +167,12 @@ type Effort struct {
 	Sample               uint64
 }
 
-// Efforts returns the effort that Variable asks for.
-func Efforts(t *testing.T) Effort {
-	t.Helper()
-	switch how := os.Getenv(Variable); how {
-	case "":
-		return Effort{300, 150, 4_000, 64}
-	case "ci":
-		return Effort{600_000, 40_000, 1_000_000, 64}
-	case "full":
+// Efforts returns a small effort, except in the stage simulation, which searches for about a quarter of an hour.
+func Efforts() Effort {
+	if ci.In(ci.Simulation) {
 		return Effort{4_000_000, 1_000_000, 10_000_000, 64}
-	default:
-		t.Fatalf("%s=%q is not ci or full", Variable, how)
-		return Effort{}
 	}
+	return Effort{300, 150, 4_000, 64}
 }
 
 // Shorten removes from a trace what is not needed for the error.

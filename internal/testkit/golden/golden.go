@@ -1,5 +1,5 @@
 // Package golden compares text with generated files, and provides the switch that makes tests
-// regenerate them. A test that uses it must be listed in the Makefile's generate target.
+// regenerate them. "make generate" runs every test that uses it.
 package golden
 
 import (

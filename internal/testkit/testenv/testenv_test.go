@@ -13,7 +13,7 @@ func TestIsolate(t *testing.T) {
 	stays := map[string]bool{
 		"ETCDCTL_ENDPOINTS": false, "ETCD_DATA_DIR": false, "ETCDINIT_ENDPOINTS": false, "ETCDINIT_MISSPELLED": false,
 		"AWS_PROFILE": false, "KUBERNETES_SERVICE_HOST": false, "HELM_NAMESPACE": false, "HTTPS_PROXY": false, "no_proxy": false,
-		"ETCDINIT_SLOW": true, "ETCDINIT_TEST_HOST_SEED": true, "GOPROXY": true,
+		"ETCDINIT_TEST_STAGE": true, "ETCDINIT_TEST_HOST_SEED": true, "GOPROXY": true,
 	}
 	for name := range stays {
 		t.Setenv(name, "1")
