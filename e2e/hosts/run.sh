@@ -3,7 +3,7 @@
 # host gets three booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
 # The kind "procedures" runs kubeadm's own join, upgrade and reset on two more machines.
 #
-#   ETCDINIT_HOSTS_ONLY     only these kinds, of: debian kubespray autobase kubeadm procedures
+#   ETCDINIT_TEST_ONLY      only these kinds, of: debian kubespray autobase kubeadm procedures
 #   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
 #
 # Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool,
@@ -263,9 +263,9 @@ for name in troubleshooting.md operations.md backup.md recovery.md security.md h
 	dpkg-deb -c "$packages"/*.deb | grep -F "/usr/share/doc/etcdinit/$name" >/dev/null || fail "the package lacks $name"
 done
 
-if [ -n "${ETCDINIT_HOSTS_ONLY-}" ]; then
+if [ -n "${ETCDINIT_TEST_ONLY-}" ]; then
 	# shellcheck disable=SC2086 # a kind each
-	run_kinds $ETCDINIT_HOSTS_ONLY
+	run_kinds $ETCDINIT_TEST_ONLY
 	exit 0
 fi
 

@@ -7,7 +7,7 @@
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
 # all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
 #
-#   ETCDINIT_SYSTEMD_ONLY        only these parts, of: debian own own-debian restricted promotion provisioning plugin forms production drill addresses retries packages
+#   ETCDINIT_TEST_ONLY           only these parts, of: debian own own-debian restricted promotion provisioning plugin forms production drill addresses retries packages
 #   ETCDINIT_E2E_DEBIAN          the Debian release of the machines: 12 or 13 (the default)
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root-RELEASE.tar), and that of provisioning.sh beside it
 #
@@ -586,7 +586,7 @@ build() {
 # wanted PART...: whether one of these parts is to be run.
 wanted() {
 	local part
-	for part in "$@"; do [[ " ${ETCDINIT_SYSTEMD_ONLY:-$part} " != *" $part "* ]] || return 0; done
+	for part in "$@"; do [[ " ${ETCDINIT_TEST_ONLY:-$part} " != *" $part "* ]] || return 0; done
 	return 1
 }
 build 'make packages VERSION=test' older
@@ -621,7 +621,7 @@ if wanted packages; then
 	unwanted_etcd_server 27
 fi
 [ $exposed = 0 ] || fail "an exposure differs from the README's"
-[ -z "${ETCDINIT_SYSTEMD_ONLY-}" ] || exit 0
+[ -z "${ETCDINIT_TEST_ONLY-}" ] || exit 0
 complete $manual
 complete $readme
 complete $packages
