@@ -71,7 +71,8 @@ func needsCancel(p *core.Pod) bool {
 // could start a separate cluster while no member with data is running. If there is no such member, the user must agree.
 func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
 	mayBeEmpty := filter(disks, func(d disk) bool { return !d.hasData() })
-	if len(mayBeEmpty) > 0 && !slices.ContainsFunc(disks, disk.isIntact) {
+	allHaveData := len(disks) > 0 && len(mayBeEmpty) == 0 // Without replicas, no volume can be read.
+	if !allHaveData && !slices.ContainsFunc(disks, disk.isIntact) {
 		q := question{
 			action: "cancel, although no volume is known to have intact data",
 			loss:   "nothing now, but clients could then write to an empty cluster",

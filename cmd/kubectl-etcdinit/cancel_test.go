@@ -76,6 +76,8 @@ func TestCancelAsksIfNoVolumeHasData(t *testing.T) {
 		w.change(func() {})
 		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start")
 		assert.ErrorContains(t, w.runAs(user{noTerminal: true, answers: []string{"yes"}}, "cancel").err, "not a terminal")
+		w.locked(func() { w.set.Spec.Replicas, w.original.Replicas = new(int32(0)), new(int32(0)) })
+		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start", "without replicas")
 		w.wantNoChange()
 		w.succeeds("cancel", "yes")
 		w.wantOriginalSpec()

@@ -76,6 +76,11 @@ func (d disk) isIntact() bool {
 	return d.Kind == diskInUse || d.Kind == diskValid && !d.Pending && !d.hasCommitted()
 }
 
+func (d disk) isRecoveredFrom(oldCluster string) bool {
+	from := d.Record.Restored
+	return from.isRecovery() && from.Rebirth.Of.ClusterID == oldCluster
+}
+
 // String returns a sentence, without its period.
 func (d disk) String() string {
 	switch {
@@ -169,6 +174,8 @@ func (d disk) selectNewData(c *core.Container) {
 	c.Env = slices.DeleteFunc(c.Env, func(e core.EnvVar) bool { return strings.HasPrefix(e.Name, "ETCD_") })
 	c.EnvFrom = nil
 }
+
+func allEmpty(disks []disk) bool { return len(filter(disks, disk.isEmpty)) == len(disks) }
 
 // findDisk returns the first disk that matches.
 func findDisk(disks []disk, matches func(disk) bool) (disk, bool) {

@@ -113,6 +113,9 @@ func (w *world) runRestore(p *fakePod, v *volume) outcome {
 		if v.cluster != "" || w.servingCluster() != "" {
 			return w.runInit(p, v, false /* mayReplace */)
 		}
+		if w.membersCannotReadBackups {
+			return refused(40, "snapshot-unusable")
+		}
 		if allWait && allEmpty {
 			restored.cluster = w.newClusterID()
 			w.seedAll(restored)
@@ -269,7 +272,7 @@ func (w *world) runSnapshot(command string) outcome {
 	switch serving := w.servingCluster(); {
 	case command == "list":
 		return printed(object{"snapshots": w.snapshots})
-	case command == "save" && serving == "":
+	case command == "save" && (serving == "" || w.backupsAreFull):
 		return refused(34, "no-healthy-member")
 	case command == "save":
 		w.addSnapshot(serving, w.revisionOf(serving))

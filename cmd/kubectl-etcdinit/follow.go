@@ -88,9 +88,8 @@ func (c *cluster) stuckTaskHints(pod string) []string {
 	}
 }
 
-// readTaskResult decodes what the pod's task has printed. It returns false if the task has not succeeded yet.
-func (c *cluster) readTaskResult(ctx context.Context, p *core.Pod, result any) (o output, found bool, err error) {
-	container := taskOf(&p.Spec).container
+// readResult decodes what one of a task's containers has printed. It returns false if that container has not succeeded yet.
+func (c *cluster) readResult(ctx context.Context, p *core.Pod, container string, result any) (o output, found bool, err error) {
 	if !isLive(p) || !hasSucceeded(p, container) {
 		return output{}, false, nil
 	}

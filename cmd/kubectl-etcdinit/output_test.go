@@ -11,7 +11,7 @@ func TestDecodeInterleavedOutput(t *testing.T) {
 	t.Parallel()
 	log := "a plugin's own line\n{\n" + `{"level":"warn","msg":"careful","hints":["do this"]}` + "\n  \"clusterID\": \"a1\"\n}\nlater\n"
 	o := parseOutput(log)
-	var result initResult
+	var result memberData
 	require.NoError(t, o.decode(&result))
 	assert.Equal(t, "a1", result.ClusterID)
 	assert.Equal(t, []string{"careful\n  hint: do this"}, o.warnings())

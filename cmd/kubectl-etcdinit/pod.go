@@ -61,7 +61,7 @@ func hasSucceeded(p *core.Pod, container string) bool {
 
 // failure returns the exit status with which the pod's task or starter has last failed, or 0.
 func failure(p *core.Pod) exitStatus {
-	containers := []string{taskOf(&p.Spec).container}
+	containers := []string{taskOf(&p.Spec).container, inspectContainer}
 	if s := findStarter(&p.Spec); s != nil {
 		containers = append(containers, s.container.Name)
 	}

@@ -13,8 +13,7 @@ import (
 // rescueOutput is the output of etcdinit rescue --rebirth --if-needed.
 type rescueOutput struct {
 	Remains survey
-	Result  *initResult // nil unless this run has recovered the member
-	Skipped string      // why the member starts as usual
+	Skipped string // why the member starts as usual
 }
 
 // recoverQuorum is the command recover.
@@ -57,23 +56,25 @@ func (c *cluster) recoverQuorum(ctx context.Context) error {
 	return c.completeRecovery(ctx, confirmed, result)
 }
 
-// recoverWithQuorum ends a recovery, or refuses to begin one, while a cluster is serving and no pod reports a recovery.
+// recoverWithQuorum ends a recovery, or refuses to begin one, while a cluster is serving whose data no recovery has made.
 func (c *cluster) recoverWithQuorum(ctx context.Context, unfinished task) error {
 	if !unfinished.exists() {
 		return withHints("most pods are ready, so the cluster has a quorum. Nothing was changed",
 			"to see what to do instead, run "+c.commandLine("status"))
 	}
-	if unfinished.oldCluster != "" {
-		report, err := c.askMembers(ctx, filter(c.pods, isReady)[0].Name)
-		if err != nil {
-			return withHints(err.Error(), c.finishOrCancelHints()...)
-		}
-		if report.ClusterID != unfinished.oldCluster { // The pods have restarted since the recovery, so its output is lost.
-			return c.completeRecovery(ctx, unfinished, &initResult{ClusterID: report.ClusterID})
-		}
+	report, err := c.askMembers(ctx, filter(c.pods, isReady)[0].Name)
+	if err != nil {
+		return withHints(err.Error(), c.finishOrCancelHints()...)
 	}
-	c.user.say("The old cluster has regained its quorum, so it needs no recovery.")
-	return c.cancelTask(ctx, unfinished)
+	if err := c.cancelTask(ctx, unfinished); err != nil {
+		return err
+	}
+	if unfinished.oldCluster == "" || unfinished.oldCluster == report.ClusterID {
+		c.user.say("Cluster %s has a quorum, so it needs no recovery. Check that it has your keys.", report.ClusterID)
+		return nil
+	}
+	return withHints("cluster "+report.ClusterID+" is running, but no pod shows that it was recovered from cluster "+unfinished.oldCluster,
+		"if it has started empty or with old data, keep the clients stopped, and run "+c.commandLine("restore"))
 }
 
 // confirmRecovery puts a confirmed recovery into the StatefulSet, and returns it. It returns no task if none is needed.
@@ -85,14 +86,19 @@ func (c *cluster) confirmRecovery(ctx context.Context, unfinished task, disks []
 		t := recoveryOf(committed.commit.Rebirth.Of)
 		err := c.confirm(ctx, question{
 			action: "finish the recovery of cluster " + t.oldCluster + ", to which " + committed.pod + " has committed",
-			loss:   "writes that reached only the lost members", warnings: []string{"Stop all clients first."},
+			loss:   "writes that reached only the lost members",
+			warnings: []string{
+				"Stop all clients first.",
+				"If the cluster has served since then, the members wait for each other in vain. In that case, press Ctrl-C, run " +
+					c.commandLine("replace", committed.pod) + " and " + c.commandLine("cancel") + ", and begin again.",
+			},
 		})
 		if err != nil {
 			return task{}, err
 		}
 		return t, c.replaceTask(ctx, unfinished, c.starter.recoverAdditions(t))
 	}
-	if !slices.ContainsFunc(disks, func(d disk) bool { return !d.isEmpty() }) {
+	if allEmpty(disks) {
 		return task{}, withHints("all volumes are empty, so there is nothing to recover. Nothing was changed",
 			"check that the pods have the right PVCs", "if all data is lost, run "+c.commandLine("restore"))
 	}
@@ -114,15 +120,13 @@ func (c *cluster) mayHaveCommitted(ctx context.Context, t task, disks []disk) bo
 		if d.Kind == diskInUse {
 			return c.runningClusterID(ctx, []disk{d}) != t.oldCluster
 		}
-		from := d.Record.Restored
-		isRecovered := from.isRecovery() && from.Rebirth.Of.ClusterID == t.oldCluster
-		return d.isUnread() || d.hasCommitted() || isRecovered
+		return d.isUnread() || d.hasCommitted() || d.isRecoveredFrom(t.oldCluster)
 	}
 	if slices.ContainsFunc(disks, showsCommit) || c.refresh(ctx) != nil {
 		return true
 	}
 	// The pods have gone on since their volumes were inspected, and one that is still running the task can commit at any moment.
-	isUnderWay := func(p *core.Pod) bool { return taskOf(&p.Spec) == t && lastRun(p, recoverContainer) == nil }
+	isUnderWay := func(p *core.Pod) bool { return taskOf(&p.Spec) == t && !hasInspected(p) && failure(p) == 0 }
 	result, err := c.recoveryResult(ctx, t)
 	return result != nil || err != nil || slices.ContainsFunc(c.pods, isUnderWay)
 }
@@ -132,43 +136,38 @@ func recoveryOf(log logPosition) task {
 	return task{container: recoverContainer, oldCluster: log.ClusterID, atLeast: fmt.Sprintf("%d/%d", log.Term, log.Index)}
 }
 
-// runRecovery restarts all pods with the confirmed task, unless one has completed it in the meantime.
-func (c *cluster) runRecovery(ctx context.Context, t task) (*initResult, error) {
-	result, err := c.recoveryResult(ctx, t)
-	if result != nil || err != nil {
+func hasInspected(p *core.Pod) bool { return hasSucceeded(p, inspectContainer) }
+
+// runRecovery restarts all pods with the confirmed task, and returns the recovered data.
+func (c *cluster) runRecovery(ctx context.Context, t task) (*memberData, error) {
+	isDone := func(p *core.Pod) (bool, error) { return hasInspected(p), nil }
+	if err := c.follow(ctx, stage{task: t, pods: c.pods, mustRepeat: hasInspected, isDone: isDone}); err != nil {
+		return nil, err
+	}
+	if result, err := c.recoveryResult(ctx, t); result != nil || err != nil {
 		return result, err
 	}
-	var skipped []string
-	err = c.follow(ctx, stage{
-		task: t, pods: c.pods, mustRepeat: hasFinishedTask,
-		isDone: func(p *core.Pod) (bool, error) {
-			var answer rescueOutput
-			_, found, err := c.readTaskResult(ctx, p, &answer)
-			result = cmp.Or(result, answer.Result)
-			if answer.Skipped != "" {
-				skipped = append(skipped, p.Name+": "+oneLine(answer.Skipped))
-			}
-			return found, err
-		},
-	})
-	if err == nil && result == nil {
-		err = withHints("no pod reports a recovery\n\n  "+strings.Join(skipped, "\n  "),
-			"run the command again", "to give up, run "+c.commandLine("cancel"))
+	lines := []string{"no pod was recovered\n"}
+	for _, p := range c.pods {
+		var answer rescueOutput
+		if _, found, _ := c.readResult(ctx, p, recoverContainer, &answer); found {
+			lines = append(lines, "  "+p.Name+": "+oneLine(answer.Skipped))
+		}
 	}
-	return result, err
+	return nil, withHints(strings.Join(lines, "\n"), "run the command again", "to give up, run "+c.commandLine("cancel"))
 }
 
-// recoveryResult returns what a pod has printed after the recovery, or nil if none has.
-func (c *cluster) recoveryResult(ctx context.Context, t task) (*initResult, error) {
+// recoveryResult returns the data that the recovery has made, or nil if no pod shows any.
+func (c *cluster) recoveryResult(ctx context.Context, t task) (*memberData, error) {
 	if t.container != recoverContainer || t.oldCluster == "" {
 		return nil, nil
 	}
 	var firstErr error
-	for _, p := range filter(c.pods, func(p *core.Pod) bool { return taskOf(&p.Spec) == t }) {
-		var answer rescueOutput
-		_, _, err := c.readTaskResult(ctx, p, &answer)
-		if answer.Result != nil {
-			return answer.Result, nil
+	for _, p := range c.pods {
+		var d disk
+		_, _, err := c.readResult(ctx, p, inspectContainer, &d)
+		if d.isRecoveredFrom(t.oldCluster) {
+			return &memberData{ClusterID: d.ClusterID, Restored: d.Record.Restored}, nil
 		}
 		firstErr = cmp.Or(firstErr, err)
 	}
@@ -176,7 +175,7 @@ func (c *cluster) recoveryResult(ctx context.Context, t task) (*initResult, erro
 }
 
 // completeRecovery waits for the new cluster, saves a snapshot unless an old one is newer, and finishes.
-func (c *cluster) completeRecovery(ctx context.Context, t task, result *initResult) error {
+func (c *cluster) completeRecovery(ctx context.Context, t task, result *memberData) error {
 	c.user.say("Recovered cluster %s as the new cluster %s.", t.oldCluster, result.ClusterID)
 	if err := c.awaitReady(ctx, t); err != nil {
 		return err
@@ -189,7 +188,7 @@ func (c *cluster) completeRecovery(ctx context.Context, t task, result *initResu
 }
 
 // reportRecentRecovery repeats the outcome of a recovery whose command was interrupted after its last change.
-func (c *cluster) reportRecentRecovery(ctx context.Context, result *initResult) error {
+func (c *cluster) reportRecentRecovery(ctx context.Context, result *memberData) error {
 	c.user.say("The quorum was just recovered, as the new cluster %s, so nothing was changed.", result.ClusterID)
 	if _, err := c.compareWithSnapshots(ctx, c.recentTask().oldCluster, result.Restored); err != nil {
 		return err

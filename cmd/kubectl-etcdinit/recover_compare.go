@@ -25,9 +25,6 @@ func (c *cluster) compareWithSnapshots(ctx context.Context, oldCluster string, r
 		c.user.warn("%s: the names of the files in the backup location do not show their revisions.", cannotCompare)
 	case !found:
 		c.user.say("There is no snapshot of the old cluster to compare the recovered data with.")
-	case recovered == nil:
-		c.user.warn("%s: the pods have restarted, so the recovered revision is unknown. Check that the cluster has the last writes "+
-			"before %s (revision %d).", cannotCompare, highest.Name, highest.Revision)
 	case highest.Revision > recovered.Revision:
 		revisions := fmt.Sprintf("  recovered  revision %d\n  snapshot   revision %d", recovered.Revision, highest.Revision)
 		return b, withHints(

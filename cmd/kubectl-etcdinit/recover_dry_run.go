@@ -16,13 +16,13 @@ func (c *cluster) surveyDisks(ctx context.Context, dryRun task, disks []disk) (b
 	c.user.say("Restarting all pods for a dry run.")
 	hasQuorum := false
 	err = c.follow(ctx, stage{
-		task: dryRun, pods: c.pods, mustRepeat: hasFinishedTask,
+		task: dryRun, pods: c.pods, mustRepeat: hasFinishedRescue,
 		isDone: func(p *core.Pod) (bool, error) {
 			if hasQuorum {
 				return true, nil
 			}
 			var answer rescueOutput
-			o, found, err := c.readTaskResult(ctx, p, &answer)
+			o, found, err := c.readResult(ctx, p, recoverContainer, &answer)
 			if !found {
 				return false, err
 			}
@@ -46,12 +46,12 @@ func (c *cluster) surveyDisks(ctx context.Context, dryRun task, disks []disk) (b
 	return best, warnings, err
 }
 
-func hasFinishedTask(p *core.Pod) bool { return hasSucceeded(p, taskOf(&p.Spec).container) }
+func hasFinishedRescue(p *core.Pod) bool { return hasSucceeded(p, recoverContainer) }
 
 // dryRunSkippedError explains why a pod has started without a result of the dry run.
 func (c *cluster) dryRunSkippedError(ctx context.Context, p *core.Pod, why string, warnings []string, disks []disk) error {
 	evidence := warnings
-	for _, other := range filter(c.podsExcept(p.Name), func(p *core.Pod) bool { return !hasFinishedTask(p) }) {
+	for _, other := range filter(c.podsExcept(p.Name), func(p *core.Pod) bool { return !hasFinishedRescue(p) }) {
 		evidence = append(evidence, other.Name+": "+c.describe(ctx, other))
 	}
 	cause := strings.TrimSpace("the dry run has no result on " + p.Name + ": " + oneLine(why) + "\n\n" + strings.Join(evidence, "\n"))

@@ -11,13 +11,24 @@ const (
 	// rescueTimeout is how long a member waits for the others. After that, it starts as if there were no task.
 	rescueTimeout = "3m"
 	copyContainer = taskPrefix + "copy"
-	programVolume = taskPrefix + "program"
-	programDir    = "/etcdinit-task"
+	// inspectContainer shows where the member's data came from. Unlike rescue, it still does so after the pod has restarted.
+	inspectContainer = taskPrefix + "inspect"
+	programVolume    = taskPrefix + "program"
+	programDir       = "/etcdinit-task"
 )
 
-// recoverAdditions returns a container that runs etcdinit rescue. A recovery starts a temporary etcd, so the
-// container has etcd's image, security context and resources. Unless etcdinit is already there, it copies itself.
+// recoverAdditions returns the containers of a dry run or of a confirmed recovery.
 func (s *starter) recoverAdditions(t task) additions {
+	added := s.rescueAdditions(t)
+	if t.oldCluster != "" {
+		added.containers = append(added.containers, s.derive(inspectContainer, "inspect", "--output=json"))
+	}
+	return added
+}
+
+// rescueAdditions returns a container that runs etcdinit rescue. A recovery starts a temporary etcd, so the
+// container has etcd's image, security context and resources. Unless etcdinit is already there, it copies itself.
+func (s *starter) rescueAdditions(t task) additions {
 	rescue := s.derive(recoverContainer, "rescue", "--rebirth", "--if-needed", "--output=json", "--etcd="+s.etcdBinary)
 	setSetting(&rescue, "timeout", rescueTimeout)
 	t.store(&rescue)

@@ -97,20 +97,51 @@ func TestRecoverFindsNewerSnapshot(t *testing.T) {
 		w.succeeds("restore --yes " + newer)
 		w.wantHealthy("c3", 119)
 	})
-	for want, restartsPods := range map[string]bool{"kubectl etcdinit restore " + newer: false, "Cannot compare the recovered data": true} {
+	for _, restartsPods := range []bool{false, true} {
 		inWorld(t, func(t *testing.T, w *world) {
 			partitionedSurvivor(w)
-			w.killOnEvent("recover --yes", "new cluster")
-			time.Sleep(time.Minute)
-			w.change(func() {
-				for _, p := range filter(w.livePods(), func(*fakePod) bool { return restartsPods }) {
-					w.deletePod(p)
-				}
-			})
-			assert.Contains(t, w.run("recover --yes").text, want)
+			killAfterRecovery(w, restartsPods)
+			assert.Contains(t, w.fails("recover --yes"), "kubectl etcdinit restore "+newer, "a resumed command")
+			assert.Empty(t, w.eventsLike("save"))
 			w.wantOriginalSpec()
 		})
 	}
+}
+
+func killAfterRecovery(w *world, restartsPods bool) {
+	w.killOnEvent("recover --yes", "new cluster")
+	w.change(func() {})
+	if restartsPods {
+		w.change(func() {
+			for _, p := range w.livePods() {
+				w.deletePod(p)
+			}
+		})
+	}
+}
+
+func TestCancelAfterRecoveredPodsRestarted(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		killAfterRecovery(w, true /* restartsPods */)
+		assert.Contains(t, w.succeeds("cancel"), "too late")
+	})
+}
+
+// The survivor's disk is wiped after the confirmation, and another cluster starts.
+func TestRecoverDoesNotTakeAnotherClusterForItsOwn(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		killAfterRecovery(w, false /* restartsPods */)
+		fresh := volume{cluster: "e0", revision: 1}
+		w.setVolumes(map[string]volume{"etcd-0": fresh, "etcd-1": fresh, "etcd-2": fresh})
+		text := w.fails("recover --yes")
+		assert.Contains(t, text, "cluster e0 is running, but no pod shows that it was recovered from cluster c1")
+		assert.NotContains(t, text, "start the clients")
+		assert.Empty(t, w.eventsLike("save"))
+	})
 }
 
 func TestRecoverWithoutBackups(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 // errRestoredMeanwhile means that the pods have completed an unfinished restore since the command began.
 var errRestoredMeanwhile = errors.New("the restore has finished in the meantime")
 
-// initResult is the output of etcdinit init, and the result of etcdinit rescue.
-type initResult struct {
+// memberData is a part of the output of etcdinit init.
+type memberData struct {
 	ClusterID string
 	Restored  *origin // what the member's data was first created from; nil if it was not restored
 }
@@ -31,10 +31,6 @@ func (c *cluster) restore(ctx context.Context) error {
 	if facts.givenCluster, err = normalizeClusterID(c.options.clusterID); err != nil {
 		return err
 	}
-	if name := c.options.argument; facts.unfinished.exists() && name != "" && !isSameSnapshot(name, facts.unfinished.snapshot) {
-		return withHints("the StatefulSet has an unfinished restore of another snapshot, "+path.Base(facts.unfinished.snapshot),
-			c.finishOrCancelHints()...)
-	}
 	b, err := c.findBackupJob(ctx)
 	if err != nil {
 		return err
@@ -44,13 +40,16 @@ func (c *cluster) restore(ctx context.Context) error {
 		return err
 	}
 	if newCluster != "" {
+		if name := c.options.argument; name != "" && !isSameSnapshot(name, facts.unfinished.snapshot) {
+			return facts.otherSnapshotError()
+		}
 		c.user.say("The data has already been replaced. Finishing the restore.")
 		return c.completeRestore(ctx, facts.unfinished, b, newCluster)
 	}
 	if facts.files, err = c.listSnapshots(ctx, b); err != nil {
 		return err
 	}
-	if facts.snapshot, err = c.chooseSnapshot(ctx, facts.files, cmp.Or(facts.unfinished.snapshot, c.options.argument)); err != nil {
+	if facts.snapshot, err = c.chooseSnapshot(ctx, facts.files, cmp.Or(c.options.argument, facts.unfinished.snapshot)); err != nil {
 		return err
 	}
 	if isRepeated, err := c.reportRecentRestore(ctx, facts.snapshot); isRepeated || err != nil {
@@ -199,6 +198,10 @@ func (c *cluster) prepareForRestore(ctx context.Context, f *restoreFacts, b *bac
 	}
 	c.user.say("Saving the current data.")
 	if err := c.save(ctx, b, "--require-restorable=false"); err != nil && ctx.Err() == nil {
+		if f.unfinished.exists() {
+			return withHints("the writes that were made since this restore began cannot be saved, so it was not continued\n\n"+err.Error(),
+				"fix the cause, and run the command again", "to give up, run "+c.commandLine("cancel"))
+		}
 		c.user.warn("The current data was not saved, but each volume keeps its old data: %v", err)
 	}
 	return c.refresh(ctx)

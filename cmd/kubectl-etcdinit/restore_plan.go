@@ -65,6 +65,10 @@ func planRestore(f *restoreFacts) (task, question, error) {
 
 // check refuses a restore that would discard new writes, or would stop a serving cluster without being able to finish.
 func (f *restoreFacts) check() error {
+	// If all volumes are empty, a cancel could start an empty cluster, so the snapshot can be changed without one.
+	if f.unfinished.exists() && f.unfinished.snapshot != f.snapshot.Path && !allEmpty(f.disks) {
+		return f.otherSnapshotError()
+	}
 	committed, hasCommitted := findDisk(f.disks, disk.hasCommitted)
 	if hasCommitted && f.hasQuorum {
 		replace := f.commandLine("replace", committed.pod)
@@ -87,10 +91,15 @@ func (f *restoreFacts) check() error {
 			"repair the pod while the others still have a quorum",
 			"if its volume is lost, is damaged or has another cluster's data, run "+f.commandLine("replace", unfit.pod))
 	}
-	if f.unfinished.exists() && f.givenCluster != "" && f.givenCluster != f.unfinished.oldCluster {
+	if f.unfinished.oldCluster != "" && f.givenCluster != "" && f.givenCluster != f.unfinished.oldCluster {
 		return withHints("the unfinished restore has another --cluster-id. Nothing was changed", "first run "+f.commandLine("cancel"))
 	}
 	return nil
+}
+
+func (f *restoreFacts) otherSnapshotError() error {
+	return withHints("the StatefulSet has an unfinished restore of another snapshot, "+path.Base(f.unfinished.snapshot),
+		"to finish it, run "+f.commandLine("restore"), "to give it up, run "+f.commandLine("cancel"))
 }
 
 func (f *restoreFacts) mayNotTakePart(d disk) bool {
@@ -102,8 +111,7 @@ func (f *restoreFacts) mayNotTakePart(d disk) bool {
 // one therefore never becomes a restore in place, which could discard the very cluster that it has created.
 func (f *restoreFacts) isInPlace() bool {
 	if f.unfinished.exists() {
-		allEmpty := !slices.ContainsFunc(f.disks, func(d disk) bool { return !d.isEmpty() })
-		return f.unfinished.oldCluster != "" && !allEmpty
+		return f.unfinished.oldCluster != "" && !allEmpty(f.disks)
 	}
 	return f.givenCluster != "" || slices.ContainsFunc(f.disks, disk.hasData)
 }

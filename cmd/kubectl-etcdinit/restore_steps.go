@@ -19,7 +19,7 @@ const readyToRestore = "ready to restore"
 func (c *cluster) checkOnLastPod(ctx context.Context, t task, disks []disk) error {
 	last := c.pods[len(c.pods)-1]
 	others := c.podsExcept(last.Name)
-	servesOldCluster := func(p *core.Pod) bool { return isReady(p) && !taskOf(&p.Spec).exists() }
+	servesOldCluster := func(p *core.Pod) bool { return isReady(p) && taskOf(&p.Spec) != t }
 	othersServe := len(others) > 0 && len(filter(others, servesOldCluster)) == len(others)
 	// A member with an empty volume reads the snapshot only after one with data has restarted.
 	if !othersServe || disks[len(disks)-1].isEmpty() {
@@ -59,8 +59,8 @@ func (c *cluster) completeRestore(ctx context.Context, t task, b *backupJob, new
 // checkRestored returns the pod's new cluster, or "" while its task runs. It fails if the pod has kept other data.
 // A member that has joined newCluster after the restore counts as restored.
 func (c *cluster) checkRestored(ctx context.Context, t task, p *core.Pod, newCluster string) (string, error) {
-	var result initResult
-	o, found, err := c.readTaskResult(ctx, p, &result)
+	var result memberData
+	o, found, err := c.readResult(ctx, p, restoreContainer, &result)
 	if !found {
 		return "", err
 	}
@@ -69,13 +69,13 @@ func (c *cluster) checkRestored(ctx context.Context, t task, p *core.Pod, newClu
 	}
 	evidence := append([]string{"Its data belongs to cluster " + result.ClusterID + "."}, o.warnings()...)
 	return "", withHints(p.Name+" has not restored the snapshot\n\n"+strings.Join(evidence, "\n"),
-		"run "+c.commandLine("cancel")+", and then "+c.commandLine("status"),
 		"if the request is more than an hour old, run this command again",
-		"if only this pod has another cluster's data, run "+c.commandLine("replace", p.Name)+", and this command again")
+		"if only this pod has another cluster's data, run "+c.commandLine("replace", p.Name)+", and this command again",
+		"otherwise run "+c.commandLine("cancel")+"; if that data is to be discarded, then restore with --cluster-id "+result.ClusterID)
 }
 
 // hasRestored reports whether a member's data comes from this restore, and not from an earlier one.
-func (t task) hasRestored(result initResult) bool {
+func (t task) hasRestored(result memberData) bool {
 	from := result.Restored
 	return from != nil && isSameSnapshot(from.Source, t.snapshot) && from.Rebirth.Of.ClusterID == t.oldCluster
 }
@@ -87,8 +87,8 @@ func (c *cluster) restoredCluster(ctx context.Context, t task) (string, error) {
 	}
 	var firstErr error
 	for _, p := range filter(c.pods, func(p *core.Pod) bool { return taskOf(&p.Spec).container == restoreContainer }) {
-		var result initResult
-		_, found, err := c.readTaskResult(ctx, p, &result)
+		var result memberData
+		_, found, err := c.readResult(ctx, p, restoreContainer, &result)
 		if found && t.hasRestored(result) {
 			return result.ClusterID, nil
 		}
@@ -100,6 +100,10 @@ func (c *cluster) restoredCluster(ctx context.Context, t task) (string, error) {
 // enableAuth turns authentication on if the members are set to use it, because the snapshot may be older than that setting.
 func (c *cluster) enableAuth(ctx context.Context) error {
 	if isEnabled, _ := strconv.ParseBool(setting(&c.starter.container, "enable-auth")); !isEnabled {
+		return nil
+	}
+	if err := c.starter.checkEphemeralMounts(); err != nil {
+		c.user.warn("Check that authentication is enabled. This command cannot, because %v.", err)
 		return nil
 	}
 	o, err := c.runInPod(ctx, c.pods[0].Name, withSetting("timeout", "2m"), "auth", "enable")

@@ -127,6 +127,10 @@ func TestRepeatedRestoreAsksAndSavesAgain(t *testing.T) {
 		assert.Contains(t, w.fails("restore", "no"), "The cluster has kept serving since this restore began")
 		assert.Contains(t, w.fails("restore --yes etcd-1-c1-r100.db"), "an unfinished restore of another snapshot")
 		assert.Contains(t, w.fails("recover --yes"), "has an unfinished restore")
+		w.change(func() { w.backupsAreFull = true })
+		assert.Contains(t, w.fails(restoreOldSnapshot), "since this restore began cannot be saved")
+		w.wantNoChange()
+		w.change(func() { w.backupsAreFull = false })
 		w.succeeds("restore", "yes")
 		w.wantHealthy("c2", snapshotRevision)
 		saved, _ := listing{Snapshots: w.snapshots}.highestRevision(oldCluster)
@@ -307,4 +311,29 @@ func TestRetentionFromVariables(t *testing.T) {
 		b.template().Spec.Containers = []core.Container{test.container}
 		assert.Equal(t, test.want, new(cluster).readRetention(t.Context(), b))
 	}
+}
+
+// A cancel could start an empty cluster here, so it must not be the only way to another snapshot.
+func TestRestoreToEmptyVolumesCanChangeItsSnapshot(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		loseAllVolumes(w)
+		var other string
+		w.change(func() { other, w.membersCannotReadBackups = w.addSnapshot(oldCluster, 60), true })
+		w.fails(restoreOldSnapshot)
+		assert.Contains(t, w.fails("restore --yes --cluster-id=c1 "+other), "restore "+other+" to empty volumes")
+		w.locked(func() { w.membersCannotReadBackups = false })
+		w.succeeds("restore --yes")
+		w.wantHealthy("c2", 60)
+	})
+}
+
+func TestRestoreChecksOnLastPodDuringEarlierRollout(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.succeeds("recover --yes")
+		time.Sleep(6 * time.Second)
+		assert.Contains(t, w.succeeds(restoreOldSnapshot), "Checking the snapshot in etcd-2")
+	})
 }

@@ -57,6 +57,7 @@ type world struct {
 	awaitsManualRestore      bool     // the members have --restore-snapshot=manual://
 	membersCannotReadBackups bool
 	rootPasswordDiffers      bool
+	backupsAreFull           bool
 	dryRunLog                string
 
 	events  []string
