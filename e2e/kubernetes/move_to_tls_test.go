@@ -96,7 +96,7 @@ func moveToTLS(t *testing.T, readme *page, before memberList) {
 	t.Helper()
 	const ns = "etcd"
 	s3 := startS3(t)
-	readme.run(t, "production-secrets")
+	zsh.succeeds(t, readme.block(t, "production-secrets")) // The shell continues after a Secret that already exists.
 	writeProductionValues(t, s3.EndpointURL().String())
 	save := withQuickStartNames(readme.block(t, "move-save"))
 	zsh.refuses(t, ns, save, failureWord) // There is no CronJob yet.
