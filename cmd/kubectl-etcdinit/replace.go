@@ -59,9 +59,9 @@ func (c *cluster) checkOthers(ctx context.Context, pod string) (memberReport, er
 		if err := c.refresh(ctx); err != nil {
 			return memberReport{}, err
 		}
-		ready, err := c.otherReadyPods(ctx, pod)
-		if err != nil {
-			return memberReport{}, err
+		ready := filter(c.podsExcept(pod), isReady)
+		if len(ready) == 0 {
+			return memberReport{}, errors.New("no other pod is ready")
 		}
 		report, err := c.askMembers(ctx, ready[0].Name)
 		if err == nil && report.hasQuorumWithout(c.pod(pod), len(ready)) {
@@ -80,24 +80,20 @@ func (c *cluster) checkOthers(ctx context.Context, pod string) (memberReport, er
 	}
 }
 
-// otherReadyPods returns at least one pod. It leaves out a pod whose volume is gone at its next restart, as after
-// an interrupted replace.
-func (c *cluster) otherReadyPods(ctx context.Context, pod string) (ready []*core.Pod, _ error) {
-	for _, p := range filter(c.podsExcept(pod), isReady) {
+// checkNoOtherDeletion fails if another pod's volume is gone at its next restart, as after an interrupted replace.
+// That member counts for the quorum now, but may not until this one has caught up.
+func (c *cluster) checkNoOtherDeletion(ctx context.Context, pod string) error {
+	for _, p := range c.podsExcept(pod) {
 		claim, err := c.terminatingClaim(ctx, p.Name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if claim != "" {
-			c.user.warn("%s does not count, because its PVC %s is being deleted.", p.Name, claim)
-			continue
+			return withHints("the PVC "+claim+" is already being deleted, so the data of "+pod+" is still needed. Nothing was changed",
+				"first run "+c.commandLine("replace", p.Name))
 		}
-		ready = append(ready, p)
 	}
-	if len(ready) == 0 {
-		return nil, errors.New("no other pod is ready")
-	}
-	return ready, nil
+	return nil
 }
 
 // replaceMember replaces a member while the others have a quorum. It skips the steps that an interrupted run has done.
@@ -126,6 +122,11 @@ func (c *cluster) replaceMember(ctx context.Context, pod string, report memberRe
 	}
 	if report, err = c.checkOthers(ctx, pod); err != nil {
 		return c.withoutQuorumError(pod, err)
+	}
+	if d.isIntact() && len(claims) > 0 && !slices.ContainsFunc(claims, isTerminating) {
+		if err := c.checkNoOtherDeletion(ctx, pod); err != nil {
+			return err
+		}
 	}
 	if err := c.deleteClaims(ctx, claims); err != nil {
 		return err

@@ -157,13 +157,25 @@ func TestTerminatingClaimNeedsItsName(t *testing.T) {
 	}
 }
 
-func TestReplaceDoesNotCountTerminatingClaim(t *testing.T) {
+func TestReplaceWaitsForAnotherDeletion(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.killOnEvent("replace etcd-1 --yes", "delete PVC data-etcd-1")
 		w.change(func() {})
-		assert.Contains(t, w.fails("replace etcd-2 --yes"), "etcd-1 does not count")
+		assert.Contains(t, w.fails("replace etcd-2 --yes"), "hint: first run kubectl etcdinit replace etcd-1")
 		w.wantNoChange()
+	})
+}
+
+func TestReplaceJoinsEmptyVolumeBesideTerminatingClaims(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-0": {}})
+		w.change(func() {
+			w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
+			w.claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
+		})
+		assert.Contains(t, w.succeeds("replace etcd-0 --yes"), "etcd-0 is a voting member")
 	})
 }
 

@@ -79,5 +79,5 @@ func TestKubectlPluginConstants(t *testing.T) {
 	newData, newWAL, err := seed.RebirthDirs("/data", "/wal")
 	require.NoError(t, err)
 	wantConstant("disk.go", "newDataDir", filepath.Base(newData))
-	assert.Equal(t, filepath.Join("/wal", filepath.Base(filepath.Dir(newData))), newWAL)
+	assert.Equal(t, "/wal/"+filepath.Base(filepath.Dir(newData)), newWAL)
 }
