@@ -88,6 +88,9 @@ func (w *world) deletePod(p *fakePod) {
 
 // rollOut deletes outdated pods as Kubernetes 1.37 does: all unavailable ones at once, and the others one at a time.
 func (w *world) rollOut() {
+	if w.set.Spec.UpdateStrategy.Type == apps.OnDeleteStatefulSetStrategyType {
+		return
+	}
 	mayDeleteAvailable := w.set.Status.AvailableReplicas == *w.set.Spec.Replicas
 	for _, p := range slices.Backward(w.livePods()) {
 		isOutdated := p.Labels[apps.StatefulSetRevisionLabel] != w.set.Status.UpdateRevision

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -118,6 +119,21 @@ func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
 			assert.ErrorContains(t, r.err, "too few of the other members are healthy")
 			assert.Empty(t, w.eventsLike("delete PVC"))
 		})
+	})
+}
+
+// Pods that have not restarted with the restore would start an empty cluster with the new volume.
+func TestReplaceNeedsTheTaskInAllPods(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": damagedVolume})
+		w.change(func() { w.set.Spec.UpdateStrategy = apps.StatefulSetUpdateStrategy{Type: apps.OnDeleteStatefulSetStrategyType} })
+		w.killOnEvent(restoreOldSnapshot, "template: restore")
+		assert.Contains(t, w.fails("replace etcd-2", "data-etcd-2"), "not all pods have restarted")
+		w.fails(restoreOldSnapshot)
+		w.succeeds("replace etcd-2", "data-etcd-2")
+		w.succeeds(restoreOldSnapshot)
+		assert.Empty(t, w.eventsLike("bootstrap"))
 	})
 }
 
