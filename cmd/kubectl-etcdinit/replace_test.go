@@ -127,7 +127,9 @@ func TestReplaceNeedsTheTaskInAllPods(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.setVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": damagedVolume})
-		w.change(func() { w.set.Spec.UpdateStrategy = apps.StatefulSetUpdateStrategy{Type: apps.OnDeleteStatefulSetStrategyType} })
+		w.change(func() {
+			w.set.Spec.UpdateStrategy = apps.StatefulSetUpdateStrategy{Type: apps.OnDeleteStatefulSetStrategyType}
+		})
 		w.killOnEvent(restoreOldSnapshot, "template: restore")
 		assert.Contains(t, w.fails("replace etcd-2", "data-etcd-2"), "not all pods have restarted")
 		w.fails(restoreOldSnapshot)
