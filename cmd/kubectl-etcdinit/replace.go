@@ -80,18 +80,22 @@ func (c *cluster) checkOthers(ctx context.Context, pod string) (memberReport, er
 	}
 }
 
-// checkNoOtherDeletion fails if another pod's volume is gone at its next restart, as after an interrupted replace.
-// That member counts for the quorum now, but may not until this one has caught up.
-func (c *cluster) checkNoOtherDeletion(ctx context.Context, pod string) error {
-	for _, p := range c.podsExcept(pod) {
+// confirmDespiteOtherDeletion asks again if another pod's volume is gone at its next restart, as after an interrupted replace.
+// That member counts for the quorum now, but may not until this one has caught up. It does not refuse, because the other
+// member cannot be replaced first if this one is down.
+func (c *cluster) confirmDespiteOtherDeletion(ctx context.Context, d disk, claims []*core.PersistentVolumeClaim) error {
+	for _, p := range c.podsExcept(d.pod) {
 		claim, err := c.terminatingClaim(ctx, p.Name)
 		if err != nil {
 			return err
 		}
-		if claim != "" {
-			return withHints("the PVC "+claim+" is already being deleted, so the data of "+pod+" is still needed. Nothing was changed",
-				"first run "+c.commandLine("replace", p.Name))
+		if claim == "" {
+			continue
 		}
+		q := lastCopyQuestion(d, claims, "")
+		q.warnings = append(q.warnings, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
+			"If "+d.pod+" is running or can be brought back, answer no, and first run "+c.commandLine("replace", p.Name)+".")
+		return c.confirm(ctx, q)
 	}
 	return nil
 }
@@ -120,13 +124,14 @@ func (c *cluster) replaceMember(ctx context.Context, pod string, report memberRe
 	if err := c.confirm(ctx, q); err != nil {
 		return err
 	}
-	if report, err = c.checkOthers(ctx, pod); err != nil {
-		return c.withoutQuorumError(pod, err)
-	}
-	if d.isIntact() && len(claims) > 0 && !slices.ContainsFunc(claims, isTerminating) {
-		if err := c.checkNoOtherDeletion(ctx, pod); err != nil {
+	mayBeUsable := (d.isIntact() || d.isUnread()) && !hasOtherCluster
+	if mayBeUsable && len(claims) > 0 && !slices.ContainsFunc(claims, isTerminating) {
+		if err := c.confirmDespiteOtherDeletion(ctx, d, claims); err != nil {
 			return err
 		}
+	}
+	if report, err = c.checkOthers(ctx, pod); err != nil {
+		return c.withoutQuorumError(pod, err)
 	}
 	if err := c.deleteClaims(ctx, claims); err != nil {
 		return err

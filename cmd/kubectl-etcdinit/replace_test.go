@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -120,6 +121,15 @@ func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
 			assert.Empty(t, w.eventsLike("delete PVC"))
 		})
 	})
+	t.Run("another PVC is deleted", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			deleteClaim := func() { w.change(func() { w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) }) }
+			r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: deleteClaim}, "replace etcd-2")
+			assert.Error(t, r.err)
+			assert.Contains(t, r.text, "answer no, and first run kubectl etcdinit replace etcd-1")
+			assert.Empty(t, w.eventsLike("delete PVC"))
+		})
+	})
 }
 
 // Pods that have not restarted with the restore would start an empty cluster with the new volume.
@@ -175,14 +185,40 @@ func TestTerminatingClaimNeedsItsName(t *testing.T) {
 	}
 }
 
-func TestReplaceWaitsForAnotherDeletion(t *testing.T) {
+// The members whose PVCs are terminating count for the quorum only until they restart.
+func TestReplaceDuringAnotherDeletion(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(t *testing.T, w *world) {
-		w.killOnEvent("replace etcd-1 --yes", "delete PVC data-etcd-1")
-		w.change(func() {})
-		assert.Contains(t, w.fails("replace etcd-2 --yes"), "hint: first run kubectl etcdinit replace etcd-1")
-		w.wantNoChange()
-	})
+	const warning = "The PVC data-etcd-1 is already being deleted"
+	for name, test := range map[string]struct {
+		volume        volume
+		isTerminating bool
+		wantWarning   bool
+	}{
+		"intact":              {volume: volume{cluster: oldCluster, revision: clusterRevision}, wantWarning: true},
+		"unread":              {volume: cordonedVolume, wantWarning: true},
+		"damaged":             {volume: damagedVolume},
+		"another cluster's":   {volume: volume{cluster: "ff", revision: 5000}},
+		"already terminating": {volume: volume{cluster: oldCluster, revision: clusterRevision}, isTerminating: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.setVolumes(map[string]volume{"etcd-2": test.volume})
+				w.change(func() {
+					w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
+					if test.isTerminating {
+						w.claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
+					}
+				})
+				if test.wantWarning {
+					assert.Contains(t, w.fails("replace etcd-2 --yes", "yes"), warning)
+					w.wantNoChange()
+				}
+				output := w.succeeds("replace etcd-2 --yes", "data-etcd-2")
+				assert.Equal(t, test.wantWarning, strings.Contains(output, warning))
+				w.wantHealthy(oldCluster, clusterRevision)
+			})
+		})
+	}
 }
 
 func TestReplaceJoinsEmptyVolumeBesideTerminatingClaims(t *testing.T) {
