@@ -26,7 +26,6 @@ func (c *cluster) restore(ctx context.Context) error {
 		return err
 	}
 	facts := &restoreFacts{statefulSet: c.set.Name, unfinished: c.task(), commandLine: c.commandLine}
-	facts.skipHashCheck = c.options.skipHashCheck || facts.unfinished.skipHashCheck
 	var err error
 	if facts.givenCluster, err = normalizeClusterID(c.options.clusterID); err != nil {
 		return err
@@ -52,6 +51,8 @@ func (c *cluster) restore(ctx context.Context) error {
 	if facts.snapshot, err = c.chooseSnapshot(ctx, facts.files, cmp.Or(c.options.argument, facts.unfinished.snapshot)); err != nil {
 		return err
 	}
+	isContinued := facts.unfinished.snapshot == facts.snapshot.Path
+	facts.skipHashCheck = c.options.skipHashCheck || isContinued && facts.unfinished.skipHashCheck
 	if isRepeated, err := c.reportRecentRestore(ctx, facts.snapshot); isRepeated || err != nil {
 		return err
 	}

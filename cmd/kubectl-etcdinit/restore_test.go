@@ -337,3 +337,20 @@ func TestRestoreChecksOnLastPodDuringEarlierRollout(t *testing.T) {
 		assert.Contains(t, w.succeeds(restoreOldSnapshot), "Checking the snapshot in etcd-2")
 	})
 }
+
+func TestSkipHashCheckAppliesToOneSnapshot(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		loseAllVolumes(w)
+		var other string
+		w.change(func() { other, w.membersCannotReadBackups = w.addSnapshot(oldCluster, 60), true })
+		skipsHashCheck := func(line string) (skips bool) {
+			w.fails(line)
+			w.locked(func() { skips = taskOf(&w.set.Spec.Template.Spec).skipHashCheck })
+			return skips
+		}
+		assert.True(t, skipsHashCheck(restoreOldSnapshot+" --skip-hash-check"))
+		assert.True(t, skipsHashCheck("restore --yes"), "the command continues the same restore")
+		assert.False(t, skipsHashCheck("restore --yes --cluster-id=c1 "+other))
+	})
+}
