@@ -153,6 +153,10 @@ func (w *world) runRescue(p *fakePod, v *volume) outcome {
 		return taskOf(&p.Spec) == t && p.logs[recoverContainer] != "" && !w.volumes[p.Name].isDamaged
 	}
 	remains, newest := w.survey()
+	hasNoOutdatedCommit := func(p *fakePod) bool {
+		commit := w.volumes[p.Name].commit
+		return commit == nil || commit.revision >= newest.revision
+	}
 	switch {
 	case v.isDamaged, v.commit != nil && (t.oldCluster == "" || v.commit.origin["source"] != "the newest data"):
 		return skip("the disk is damaged or has committed")
@@ -166,7 +170,7 @@ func (w *world) runRescue(p *fakePod, v *volume) outcome {
 		return printed(object{"remains": remains, "skipped": "enough members have their data for a quorum"})
 	case time.Since(p.CreationTimestamp.Time) > 3*time.Minute:
 		return skip("not all members took part")
-	case !w.allPods(hasReported):
+	case !w.allPods(hasReported), !w.allPods(hasNoOutdatedCommit):
 	case t.oldCluster == "":
 		o := printed(object{"remains": remains})
 		o.log = w.dryRunLog + o.log

@@ -89,7 +89,8 @@ func (c *cluster) confirmRecovery(ctx context.Context, unfinished task, disks []
 			loss:   "writes that reached only the lost members",
 			warnings: []string{
 				"Stop all clients first.",
-				"If the cluster has served since then, the members wait for each other in vain. In that case, press Ctrl-C, run " +
+				"If the cluster has served since then, this recovery cannot finish. In that case, answer yes anyway, " +
+					"wait until all pods have restarted, and press Ctrl-C. Then run " +
 					c.commandLine("replace", committed.pod) + " and " + c.commandLine("cancel") + ", and begin again.",
 			},
 		})

@@ -154,14 +154,35 @@ func TestRecoverWithoutBackups(t *testing.T) {
 	})
 }
 
+// recoveryCommit is what a member has committed to in a recovery of the old cluster.
+func recoveryCommit() *volume {
+	of := object{"clusterID": oldCluster, "term": 2, "index": clusterRevision}
+	return &volume{revision: clusterRevision, origin: object{"source": "the newest data", "rebirth": object{"of": of}}}
+}
+
 func TestRecoverFinishesCancelledCommit(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		of := object{"clusterID": oldCluster, "term": 2, "index": clusterRevision}
-		commit := &volume{origin: object{"source": "the newest data", "rebirth": object{"of": of}}}
-		w.setVolumes(map[string]volume{"etcd-1": {commit: commit}, "etcd-2": {}})
+		w.setVolumes(map[string]volume{"etcd-1": {commit: recoveryCommit()}, "etcd-2": {}})
 		assert.Contains(t, w.succeeds("recover", "yes"), "finish the recovery of cluster c1, to which etcd-1 has committed")
 		w.wantHealthy("c2", clusterRevision)
+	})
+}
+
+// The test follows the warning above the prompt.
+func TestRecoverExplainsOutdatedCommit(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {commit: recoveryCommit()}})
+		_, revision := w.write()
+		w.setVolumes(map[string]volume{"etcd-2": {}})
+		r := w.run("recover", "yes")
+		require.Error(t, r.err)
+		assert.Contains(t, r.text, "answer yes anyway, wait until all pods have restarted, and press Ctrl-C")
+		w.succeeds("replace etcd-1", "data-etcd-1")
+		w.succeeds("cancel")
+		w.succeeds("recover", "yes")
+		w.wantHealthy("c2", revision)
 	})
 }
 
