@@ -95,7 +95,13 @@ func (c *cluster) confirmDespiteOtherDeletion(ctx context.Context, d disk, claim
 		q := lastCopyQuestion(d, claims, "")
 		q.warnings = append(q.warnings, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
 			"If "+d.pod+" is running or can be brought back, answer no, and first run "+c.commandLine("replace", p.Name)+".")
-		return c.confirm(ctx, q)
+		if err := c.confirm(ctx, q); err != nil {
+			return err
+		}
+		if _, err := c.checkOthers(ctx, d.pod); err != nil {
+			return c.withoutQuorumError(d.pod, err)
+		}
+		break
 	}
 	return nil
 }
@@ -124,14 +130,14 @@ func (c *cluster) replaceMember(ctx context.Context, pod string, report memberRe
 	if err := c.confirm(ctx, q); err != nil {
 		return err
 	}
+	if report, err = c.checkOthers(ctx, pod); err != nil {
+		return c.withoutQuorumError(pod, err)
+	}
 	mayBeUsable := (d.isIntact() || d.isUnread()) && !hasOtherCluster
 	if mayBeUsable && len(claims) > 0 && !slices.ContainsFunc(claims, isTerminating) {
 		if err := c.confirmDespiteOtherDeletion(ctx, d, claims); err != nil {
 			return err
 		}
-	}
-	if report, err = c.checkOthers(ctx, pod); err != nil {
-		return c.withoutQuorumError(pod, err)
 	}
 	if err := c.deleteClaims(ctx, claims); err != nil {
 		return err

@@ -121,6 +121,15 @@ func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
 			assert.Empty(t, w.eventsLike("delete PVC"))
 		})
 	})
+	t.Run("the pod of a terminating PVC restarts", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.change(func() { w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) })
+			restart := func() { w.change(func() { w.deletePod(w.pods["etcd-1"]) }) }
+			r := w.runAs(user{answers: []string{"data-etcd-2"}, beforeAnswer: restart}, "replace etcd-2 --yes")
+			assert.ErrorContains(t, r.err, "too few of the other members are healthy")
+			assert.Empty(t, w.eventsLike("delete PVC"))
+		})
+	})
 	t.Run("another PVC is deleted", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			deleteClaim := func() { w.change(func() { w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) }) }
