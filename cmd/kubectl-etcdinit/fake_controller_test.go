@@ -19,6 +19,8 @@ type fakePod struct {
 	logs    map[string]string
 	isJob   bool
 	readyAt time.Time
+	// hasChosenData is set once a confirmed recovery has chosen its data, which stops the timeout.
+	hasChosenData bool
 }
 
 // tick is one second of the StatefulSet controller and the kubelets.

@@ -157,6 +157,9 @@ func (w *world) runRescue(p *fakePod, v *volume) outcome {
 		commit := w.volumes[p.Name].commit
 		return commit == nil || commit.revision >= newest.revision
 	}
+	if t.oldCluster != "" && w.allPods(hasReported) {
+		p.hasChosenData = true
+	}
 	switch {
 	case v.isDamaged, v.commit != nil && (t.oldCluster == "" || v.commit.origin["source"] != "the newest data"):
 		return skip("the disk is damaged or has committed")
@@ -168,7 +171,7 @@ func (w *world) runRescue(p *fakePod, v *volume) outcome {
 		return skip("enough members are running for a quorum")
 	case w.canRestart() && (t.oldCluster == "" || newest.cluster == t.oldCluster):
 		return printed(object{"remains": remains, "skipped": "enough members have their data for a quorum"})
-	case time.Since(p.CreationTimestamp.Time) > 3*time.Minute:
+	case !p.hasChosenData && time.Since(p.CreationTimestamp.Time) > 3*time.Minute:
 		return skip("not all members took part")
 	case !w.allPods(hasReported), !w.allPods(hasNoOutdatedCommit):
 	case t.oldCluster == "":

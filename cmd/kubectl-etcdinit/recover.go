@@ -90,8 +90,8 @@ func (c *cluster) confirmRecovery(ctx context.Context, unfinished task, disks []
 			warnings: []string{
 				"Stop all clients first.",
 				"If the cluster has served since then, this recovery cannot finish. In that case, answer yes anyway, " +
-					"wait until all pods have restarted, and press Ctrl-C. Then run " +
-					c.commandLine("replace", committed.pod) + " and " + c.commandLine("cancel") + ", and begin again.",
+					"wait until all pods have restarted, and press Ctrl-C. Then run " + c.commandLine("replace", committed.pod) +
+					", and this command again.",
 			},
 		})
 		if err != nil {

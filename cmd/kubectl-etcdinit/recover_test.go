@@ -177,11 +177,10 @@ func TestRecoverExplainsOutdatedCommit(t *testing.T) {
 		_, revision := w.write()
 		w.setVolumes(map[string]volume{"etcd-2": {}})
 		r := w.run("recover", "yes")
-		require.Error(t, r.err)
+		require.True(t, r.wasInterrupted)
 		assert.Contains(t, r.text, "answer yes anyway, wait until all pods have restarted, and press Ctrl-C")
 		w.succeeds("replace etcd-1", "data-etcd-1")
-		w.succeeds("cancel")
-		w.succeeds("recover", "yes")
+		assert.Contains(t, w.succeeds("recover"), "Saving a snapshot of the new cluster")
 		w.wantHealthy("c2", revision)
 	})
 }
