@@ -93,7 +93,7 @@ func (c *cluster) confirmDespiteOtherDeletion(ctx context.Context, d disk, claim
 			continue
 		}
 		q := lastCopyQuestion(d, claims, "")
-		q.warnings = append(q.warnings, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
+		q.warnings = slices.Insert(q.warnings, 0, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
 			"If "+d.pod+" is running or can be brought back, answer no, and first run "+c.commandLine("replace", p.Name)+".")
 		if err := c.confirm(ctx, q); err != nil {
 			return err

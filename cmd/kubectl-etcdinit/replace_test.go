@@ -197,7 +197,7 @@ func TestTerminatingClaimNeedsItsName(t *testing.T) {
 // The members whose PVCs are terminating count for the quorum only until they restart.
 func TestReplaceDuringAnotherDeletion(t *testing.T) {
 	t.Parallel()
-	const warning = "The PVC data-etcd-1 is already being deleted"
+	const warning = "all data in that PVC\n\nWarning: The PVC data-etcd-1 is already being deleted"
 	for name, test := range map[string]struct {
 		volume        volume
 		isTerminating bool
