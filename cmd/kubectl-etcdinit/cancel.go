@@ -9,8 +9,12 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// execCheckInterval limits how many ephemeral containers cancel adds while it waits for etcd in a pod that runs etcdinit exec.
-const execCheckInterval = 10 * time.Second
+const (
+	// execCheckInterval limits how many ephemeral containers cancel adds while it waits for etcd in a pod that runs etcdinit exec.
+	execCheckInterval = 10 * time.Second
+	// startTime is how long an etcd that is not ready must have been running, because one that crashes runs for a moment too.
+	startTime = 5 * time.Second
+)
 
 // cancel is the command cancel. It also continues a cancel that was interrupted after it had removed the task.
 func (c *cluster) cancel(ctx context.Context) error { return c.cancelTask(ctx, c.task()) }
@@ -40,23 +44,19 @@ func (c *cluster) cancelTask(ctx context.Context, unfinished task) error {
 	if err != nil {
 		return err
 	}
-	hasReplacedData := c.hasReplacedData(ctx, unfinished)
-	if c.allPodsReady() {
-		if err := c.awaitAvailable(ctx); err != nil {
-			return err
-		}
+	check := c.beginFateCheck(ctx, unfinished, disks)
+	if err := c.poll(ctx, func() (bool, error) { return !c.allPodsReady() || c.isMinReadyOver(), nil }); err != nil {
+		return err
 	}
 	if err := c.replaceTask(ctx, unfinished, additions{}); err != nil {
 		return err
 	}
 	c.user.say("The StatefulSet is as it was.")
 	c.warnOfRolloutUndo()
-	if err := c.restartInOrder(ctx, disks); err != nil {
+	err = c.restartInOrder(ctx, disks)
+	c.reportFate(check.task, c.endFateCheck(ctx, check))
+	if err != nil {
 		return err
-	}
-	if hasReplacedData || c.hasLeftOldCluster(ctx, unfinished, disks) {
-		c.user.warn("It was too late to cancel, because the members had already replaced their data. Check your keys, compare them with "+
-			"%s, and run %s before you start the clients.", c.commandLine("snapshot", "list"), c.commandLine("snapshot", "save"))
 	}
 	c.user.say("To see when the pods are ready, run %s.", c.commandLine("status"))
 	return nil
@@ -72,11 +72,8 @@ func needsCancel(p *core.Pod) bool {
 func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
 	mayBeEmpty := filter(disks, func(d disk) bool { return !d.hasData() })
 	allHaveData := len(disks) > 0 && len(mayBeEmpty) == 0 // Without replicas, no volume can be read.
-	if !allHaveData && !slices.ContainsFunc(disks, disk.isIntact) {
-		q := question{
-			action: "cancel, although no volume is known to have intact data",
-			loss:   "nothing now, but clients could then write to an empty cluster",
-		}
+	if !allHaveData && !slices.ContainsFunc(disks, disk.isUsable) {
+		q := emptyClusterQuestion("cancel, although no volume is known to have intact data")
 		for _, d := range disks {
 			q.warnings = append(q.warnings, d.String()+".")
 		}
@@ -85,7 +82,10 @@ func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
 		}
 		q.warnings = append(q.warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
 			"or wait with manual://.")
-		return c.confirm(ctx, q)
+		if err := c.confirm(ctx, q); err != nil {
+			return err
+		}
+		return c.releaseAll(ctx)
 	}
 	for _, d := range mayBeEmpty {
 		if p := c.pod(d.pod); isLive(p) && needsCancel(p) {
@@ -97,6 +97,10 @@ func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
 	return nil
 }
 
+func emptyClusterQuestion(action string) question {
+	return question{action: action, loss: "nothing now, but clients could then write to an empty cluster"}
+}
+
 // restartInOrder restarts the pods that still wait with a task: first those with data, and then the others.
 func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
 	for _, d := range filter(disks, disk.hasData) {
@@ -106,9 +110,13 @@ func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
 			}
 		}
 	}
-	for _, d := range filter(disks, func(d disk) bool { return d.isIntact() || d.hasCommitted() }) {
-		if err := c.awaitSurvivor(ctx, d.pod); err != nil {
-			return err
+	etcdRuns, err := c.awaitSurvivors(ctx, filter(disks, func(d disk) bool { return d.isIntact() || d.hasCommitted() }))
+	if err != nil {
+		return err
+	}
+	if !etcdRuns && slices.ContainsFunc(c.pods, isHeld) {
+		if err := c.confirm(ctx, emptyClusterQuestion("restart the pods that may be empty, although etcd runs in no other pod")); err != nil {
+			return withHints(err.Error(), "the pods that may be empty cannot restart until you run "+c.commandLine("cancel")+" again")
 		}
 	}
 	for _, p := range filter(c.pods, needsCancel) {
@@ -119,47 +127,57 @@ func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
 	return nil
 }
 
-// awaitSurvivor waits until etcd runs in a pod with data, or until that pod refuses to start it.
-func (c *cluster) awaitSurvivor(ctx context.Context, pod string) error {
-	var checkedAt time.Time
-	return c.poll(ctx, func() (bool, error) {
-		p := c.pod(pod)
-		switch {
-		case !isLive(p), needsCancel(p) && !runsEtcd(p):
-		case runsEtcd(p):
-			return true, nil
-		case failure(p).needsHuman(), failure(p) == statusWriteFailed:
-			c.user.warn("%s: %s", pod, c.describe(ctx, p))
-			return true, nil
-		case c.starter.isExec() && isRunning(p, c.starter.etcd.Name) && time.Since(checkedAt) > execCheckInterval:
-			checkedAt = time.Now()
-			if c.inspect(ctx, p).Kind == diskInUse {
-				return true, nil
+// survivor is a pod with data, for whose etcd cancel waits.
+type survivor struct {
+	pod          string
+	isSettled    bool // etcd runs in it, or cannot do so
+	runningSince time.Time
+	inspectedAt  time.Time
+}
+
+// awaitSurvivors waits until each pod with data runs etcd, or cannot do so. It reports whether any does.
+func (c *cluster) awaitSurvivors(ctx context.Context, disks []disk) (etcdRuns bool, err error) {
+	var survivors []*survivor
+	for _, d := range disks {
+		survivors = append(survivors, &survivor{pod: d.pod})
+	}
+	err = c.poll(ctx, func() (bool, error) {
+		for _, s := range survivors {
+			p := c.pod(s.pod)
+			state := c.stateOf(ctx, p)
+			lacksNode := state == podUnreachable || state == podStuckTerminating || hasLongBeenUnschedulable(p)
+			isNeeded := !etcdRuns && slices.ContainsFunc(c.pods, isHeld)
+			switch {
+			case c.hasStartedEtcd(ctx, s, state):
+				s.isSettled, etcdRuns = true, true
+			case state.hasFailed(), lacksNode && !isNeeded:
+				c.user.warn("%s: %s", s.pod, c.describe(ctx, p))
+				s.isSettled = true
+			case lacksNode: // etcd may still be serving there, so only the user can decide to go on.
+				c.showWaitForPod(ctx, p, "To go on without it, press Ctrl-C, and run "+c.commandLine("cancel")+" again.")
+			default:
+				c.showWaitForPod(ctx, p)
 			}
 		}
-		c.user.showWait(pod, func() string { return c.describe(ctx, p) })
-		return false, nil
+		survivors = filter(survivors, func(s *survivor) bool { return !s.isSettled })
+		return len(survivors) == 0, nil
 	})
+	return etcdRuns, err
 }
 
-// hasReplacedData reports whether a pod has printed that it completed the task. A log that cannot be read must not prevent a cancel.
-func (c *cluster) hasReplacedData(ctx context.Context, t task) bool {
-	restored, restoreErr := c.restoredCluster(ctx, t)
-	recovered, recoverErr := c.recoveryResult(ctx, t)
-	if err := cmp.Or(restoreErr, recoverErr); err != nil {
-		c.user.warn("Cannot check whether the members have already replaced their data.")
+func (c *cluster) hasStartedEtcd(ctx context.Context, s *survivor, state podState) bool {
+	p := c.pod(s.pod)
+	if !state.mayRunEtcd() || !isRunning(p, c.starter.etcd.Name) {
+		s.runningSince = time.Time{}
+		return false
 	}
-	return restored != "" || recovered != nil
-}
-
-// hasLeftOldCluster reports whether the members completed the task just before they were restarted.
-func (c *cluster) hasLeftOldCluster(ctx context.Context, t task, before []disk) bool {
-	var running []disk
-	for _, d := range before {
-		if t.oldCluster != "" && d.ClusterID == t.oldCluster && !failure(c.pod(d.pod)).needsHuman() {
-			running = append(running, disk{pod: d.pod, Kind: diskInUse})
-		}
+	s.runningSince = cmp.Or(s.runningSince, time.Now())
+	if state != podReady && time.Since(s.runningSince) < startTime {
+		return false
 	}
-	id := c.runningClusterID(ctx, running[:min(len(running), 1)])
-	return id != "" && id != t.oldCluster
+	if runsEtcd(p, state) || time.Since(s.inspectedAt) < execCheckInterval {
+		return runsEtcd(p, state)
+	}
+	s.inspectedAt = time.Now()
+	return c.inspect(ctx, p).Kind == diskInUse
 }

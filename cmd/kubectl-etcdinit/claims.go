@@ -85,3 +85,5 @@ func claimNames(claims []*core.PersistentVolumeClaim) (names []string) {
 	}
 	return names
 }
+
+func isBound(claim *core.PersistentVolumeClaim) bool { return claim.Spec.VolumeName != "" }

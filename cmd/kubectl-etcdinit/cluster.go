@@ -31,13 +31,16 @@ type cluster struct {
 	options options
 
 	contextName string
-	// kubeFlags select the context and the namespace, for the commands in hints.
+	// kubeFlags select the Kubernetes cluster and the namespace, for the commands in hints.
 	kubeFlags []string
 
 	// refresh replaces these three.
 	set     *apps.StatefulSet
 	starter *starter    // of the pod template
 	pods    []*core.Pod // one for each replica, by ordinal; a pod that does not exist has only a name
+
+	nodes   nodeCache
+	volumes map[string]*volumeHistory // by pod
 }
 
 // connect finds the StatefulSet that the flags select.
@@ -61,12 +64,20 @@ func connect(ctx context.Context, flags *genericclioptions.ConfigFlags, o option
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{client: client, user: user, options: o}
+	c := &cluster{client: client, user: user, options: o, volumes: map[string]*volumeHistory{}}
+	c.nodes.entries = map[string]cachedNode{}
 	c.contextName = cmp.Or(*flags.Context, kubeconfig.CurrentContext, "(none)")
 	if override := cmp.Or(*flags.APIServer, *flags.ClusterName); override != "" {
 		c.contextName += ", with another cluster from --server or --cluster"
 	}
-	for _, flag := range [][2]string{{"-n", namespace}, {"--context", *flags.Context}, {"--kubeconfig", *flags.KubeConfig}} {
+	for _, flag := range [][2]string{
+		{"-n", namespace},
+		{"--context", *flags.Context},
+		{"--cluster", *flags.ClusterName},
+		{"--server", withoutPassword(*flags.APIServer)},
+		{"--user", *flags.AuthInfoName},
+		{"--kubeconfig", *flags.KubeConfig},
+	} {
 		if name, value := flag[0], flag[1]; value != "" {
 			c.kubeFlags = append(c.kubeFlags, name, shellWord(value))
 		}
@@ -175,16 +186,30 @@ func (c *cluster) mostPodsReady() bool { return len(filter(c.pods, isReady)) > l
 
 func (c *cluster) allPodsReady() bool { return len(filter(c.pods, isReady)) == len(c.pods) }
 
-// commandLine returns a command of this plugin that acts on the same StatefulSet.
+// commandLine returns a command of this plugin that acts on the same StatefulSet and backups.
 func (c *cluster) commandLine(words ...string) string {
-	line := []string{"kubectl", "etcdinit"}
-	for _, word := range words {
-		line = append(line, shellWord(word))
+	line := slices.Concat([]string{"etcdinit"}, words)
+	if c.options.cronJob != "" && slices.Contains([]string{"recover", "restore", "snapshot"}, words[0]) {
+		line = append(line, "--cronjob", c.options.cronJob)
 	}
 	if c.options.statefulSet != "" {
 		line = append(line, "--statefulset", c.set.Name)
 	}
+	return c.kubectl(line...)
+}
+
+// kubectl returns a command of kubectl for the same Kubernetes cluster and namespace.
+func (c *cluster) kubectl(words ...string) string {
+	line := []string{"kubectl"}
+	for _, word := range words {
+		line = append(line, shellWord(word))
+	}
 	return strings.Join(append(line, c.kubeFlags...), " ")
+}
+
+// withoutPassword removes the credentials from a server's address.
+func withoutPassword(server string) string {
+	return regexp.MustCompile(`^(\w+://)?[^/]*@`).ReplaceAllString(server, "$1")
 }
 
 // shellWord quotes text for a shell, if necessary.

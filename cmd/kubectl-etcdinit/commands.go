@@ -34,6 +34,8 @@ func newRootCommand(kubeFlags *genericclioptions.ConfigFlags, user *console) *co
 	root.SilenceUsage = true
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetOut(user.out)
+	root.Version = version
+	root.Flags().Bool("version", false, "Print the plugin's version") // cobra's own flag would take -v, which is kubectl's verbosity.
 	kubeFlags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().StringVar(&b.options.statefulSet, "statefulset", "",
 		"`NAME` of the StatefulSet; required if several in the namespace use etcdinit")

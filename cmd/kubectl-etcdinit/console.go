@@ -100,3 +100,9 @@ func withHints(cause string, hints ...string) error {
 	}
 	return errors.New(cause + "\n\nhint: " + strings.Join(hints, "\nhint: "))
 }
+
+// firstLine returns an error's cause, without its evidence and hints.
+func firstLine(err error) string {
+	cause, _, _ := strings.Cut(err.Error(), "\n")
+	return cause
+}

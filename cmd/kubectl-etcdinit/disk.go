@@ -45,6 +45,10 @@ type disk struct {
 
 	pod    string
 	commit *origin // of the data in Rebirth; nil if it is unknown
+	// crashesEtcd is set if etcd keeps crashing in the pod, although the data has passed etcdinit's checks.
+	crashesEtcd bool
+	// hadFailedRequest is set if the volume is unread only because a request to Kubernetes has failed.
+	hadFailedRequest bool
 }
 
 // origin is where the data of a restored or recovered cluster came from.
@@ -71,10 +75,13 @@ func (d disk) isEmpty() bool { return d.Kind == diskEmpty && !d.hasCommitted() }
 // hasData reports whether the volume is known to have data, which may be damaged.
 func (d disk) hasData() bool { return !d.isUnread() && !d.isEmpty() }
 
-// isIntact reports whether etcd can start from the volume.
+// isIntact reports whether etcdinit lets etcd start from the volume.
 func (d disk) isIntact() bool {
 	return d.Kind == diskInUse || d.Kind == diskValid && !d.Pending && !d.hasCommitted()
 }
+
+// isUsable reports whether etcd can run on the volume, as far as is known.
+func (d disk) isUsable() bool { return d.isIntact() && !d.crashesEtcd }
 
 func (d disk) isRecoveredFrom(oldCluster string) bool {
 	from := d.Record.Restored
@@ -94,6 +101,8 @@ func (d disk) String() string {
 		return "The data of " + d.pod + " is damaged: " + d.Reason
 	case d.Pending:
 		return d.pod + " has data of a cluster that has not started"
+	case d.crashesEtcd:
+		return "The data of " + d.pod + " passes etcdinit's checks, but etcd keeps crashing"
 	}
 	return "The data of " + d.pod + " is intact"
 }
@@ -106,12 +115,16 @@ func (c *cluster) inspectAll(ctx context.Context, pods []*core.Pod) ([]disk, err
 		running.Go(func() { disks[i] = c.inspect(ctx, p) })
 	}
 	running.Wait()
+	for _, d := range filter(disks, func(d disk) bool { return !d.isUnread() }) {
+		c.historyOf(d.pod).wasRead = true
+	}
 	return disks, c.refresh(ctx)
 }
 
 // inspect finds out what a pod's volume contains.
 func (c *cluster) inspect(ctx context.Context, p *core.Pod) disk {
-	if runsEtcd(p) {
+	state := c.stateOf(ctx, p)
+	if runsEtcd(p, state) {
 		return disk{pod: p.Name, Kind: diskInUse}
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectLimit)
@@ -122,11 +135,13 @@ func (c *cluster) inspect(ctx context.Context, p *core.Pod) disk {
 	}
 	if err != nil {
 		d = disk{Reason: strings.TrimSuffix(oneLine(err.Error()), ".")}
+		_, d.hadFailedRequest = errors.AsType[requestError](err)
 	}
 	d.pod = p.Name
+	d.crashesEtcd = state == podCrashing
 	if d.hasCommitted() {
 		// This fails between the renames that put the new data in place.
-		newData, _ := c.runInspect(ctx, p.Name, d.selectNewData)
+		newData, _ := c.runInspect(ctx, p.Name, d.selectNewData())
 		d.commit = newData.Record.Restored
 	}
 	if d.Kind == diskValid && failure(p) == statusDamaged { // A start checks more than inspect does.
@@ -136,22 +151,8 @@ func (c *cluster) inspect(ctx context.Context, p *core.Pod) disk {
 	return d
 }
 
-// runsEtcd reports whether the pod's status shows that etcd is running. With exec, a running container does not.
-func runsEtcd(p *core.Pod) bool {
-	s := findStarter(&p.Spec)
-	if s == nil || !isLive(p) {
-		return false
-	}
-	if s.isExec() {
-		return isReady(p) && hasProbe(&s.etcd)
-	}
-	return isRunning(p, s.etcd.Name)
-}
-
-func hasProbe(c *core.Container) bool { return c.ReadinessProbe != nil || c.StartupProbe != nil }
-
 func (c *cluster) runInspect(ctx context.Context, pod string, adjust func(*core.Container)) (d disk, err error) {
-	o, err := c.runInPod(ctx, pod, adjust, "inspect", "--output=json")
+	o, err := c.runInPod(ctx, pod, podCommand{args: []string{"inspect", "--output=json"}, adjust: adjust})
 	switch {
 	case err != nil:
 		return disk{}, err
@@ -165,14 +166,25 @@ func (c *cluster) runInspect(ctx context.Context, pod string, adjust func(*core.
 }
 
 // selectNewData makes an inspect container read the directory of the commit.
-func (d disk) selectNewData(c *core.Container) {
-	c.Args = []string{"inspect", "--output=json", escapeDollars("--data-dir=" + path.Join(d.Rebirth, newDataDir))}
+func (d disk) selectNewData() func(*core.Container) {
+	var walDir string
 	if d.WALDir != "" && d.WALDir != path.Join(d.DataDir, "member", "wal") {
-		c.Args = append(c.Args, escapeDollars("--wal-dir="+path.Join(d.WALDir, path.Base(d.Rebirth))))
+		walDir = path.Join(d.WALDir, path.Base(d.Rebirth))
 	}
-	// A variable of etcd could name the old directory.
-	c.Env = slices.DeleteFunc(c.Env, func(e core.EnvVar) bool { return strings.HasPrefix(e.Name, "ETCD_") })
-	c.EnvFrom = nil
+	return selectDataDir(path.Join(d.Rebirth, newDataDir), walDir)
+}
+
+// selectDataDir makes an inspect container read another directory than the member's. walDir may be "".
+func selectDataDir(dataDir, walDir string) func(*core.Container) {
+	return func(c *core.Container) {
+		c.Args = []string{"inspect", "--output=json", escapeDollars("--data-dir=" + dataDir)}
+		if walDir != "" {
+			c.Args = append(c.Args, escapeDollars("--wal-dir="+walDir))
+		}
+		// A variable of etcd could name the member's directory.
+		c.Env = slices.DeleteFunc(c.Env, func(e core.EnvVar) bool { return strings.HasPrefix(e.Name, "ETCD_") })
+		c.EnvFrom = nil
+	}
 }
 
 func allEmpty(disks []disk) bool { return len(filter(disks, disk.isEmpty)) == len(disks) }

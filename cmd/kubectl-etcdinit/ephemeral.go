@@ -20,19 +20,32 @@ const ephemeralStartLimit = time.Minute
 
 var errPodReplaced = errors.New("the pod was restarted meanwhile")
 
-// runInPod runs an etcdinit command in an ephemeral container of a member's pod, which need not be ready.
-// adjust changes the container first, and may be nil. A failure of the command is in the output's status.
-func (c *cluster) runInPod(ctx context.Context, name string, adjust func(*core.Container), command ...string) (output, error) {
+// requestError is a failed request to Kubernetes. Unlike other errors of runInPod, it says nothing about the pod.
+type requestError struct{ error }
+
+func (e requestError) Unwrap() error { return e.error }
+
+// podCommand is an etcdinit command for an ephemeral container.
+type podCommand struct {
+	args   []string
+	adjust func(*core.Container) // changes the container first; may be nil
+	// awaitsEtcd is set if the command would wait for ever in a pod whose etcd cannot run.
+	awaitsEtcd bool
+}
+
+// runInPod runs a command in an ephemeral container of a member's pod, which need not be ready. A failure of the
+// command is in the output's status.
+func (c *cluster) runInPod(ctx context.Context, name string, command podCommand) (output, error) {
 	deadline := time.Now().Add(ephemeralStartLimit)
 	for {
 		p, err := c.awaitScheduled(ctx, name, deadline)
 		if err != nil {
 			return output{}, err
 		}
-		container, err := c.addEphemeral(ctx, p, adjust, command)
+		container, err := c.addEphemeral(ctx, p, command)
 		var o output
 		if err == nil {
-			o, err = c.awaitExit(ctx, p, container, deadline)
+			o, err = c.awaitExit(ctx, p, container, deadline, command.awaitsEtcd)
 		}
 		if !errors.Is(err, errPodReplaced) || time.Now().After(deadline) {
 			return o, err
@@ -52,12 +65,15 @@ func (c *cluster) awaitScheduled(ctx context.Context, name string, deadline time
 		if apierrors.IsNotFound(err) {
 			p, err = &core.Pod{}, nil
 		}
+		if err != nil {
+			return false, requestError{err}
+		}
+		state := c.stateOf(ctx, p)
+		needsOperator := state == podUnreachable || state == podHeld || state == podStuckTerminating || hasLongBeenUnschedulable(p)
 		switch {
-		case err != nil:
-			return false, err
-		case isLive(p) && p.Spec.NodeName != "":
+		case !needsOperator && isLive(p) && p.Spec.NodeName != "":
 			return true, nil
-		case isHeld(p), time.Now().After(deadline), isLive(p) && hasLongBeenUnschedulable(p):
+		case needsOperator, time.Now().After(deadline):
 			return false, errors.New(c.describe(ctx, p))
 		}
 		c.user.showWait(name, func() string { return c.describe(ctx, p) })
@@ -66,13 +82,8 @@ func (c *cluster) awaitScheduled(ctx context.Context, name string, deadline time
 	return p, err
 }
 
-// hasLongBeenUnschedulable allows for a new pod, which is unschedulable until its volume is provisioned.
-func hasLongBeenUnschedulable(p *core.Pod) bool {
-	return isUnschedulable(p) && time.Since(p.CreationTimestamp.Time) > 15*time.Second
-}
-
 // addEphemeral returns the name of the new container.
-func (c *cluster) addEphemeral(ctx context.Context, p *core.Pod, adjust func(*core.Container), command []string) (string, error) {
+func (c *cluster) addEphemeral(ctx context.Context, p *core.Pod, command podCommand) (string, error) {
 	s := findStarter(&p.Spec)
 	if s == nil {
 		return "", errors.New("the pod does not run etcdinit")
@@ -80,10 +91,10 @@ func (c *cluster) addEphemeral(ctx context.Context, p *core.Pod, adjust func(*co
 	if err := s.checkEphemeralMounts(); err != nil {
 		return "", err
 	}
-	container := s.derive("etcdinit-"+command[0]+"-"+rand.String(5), command...)
+	container := s.derive("etcdinit-"+command.args[0]+"-"+rand.String(5), command.args...)
 	container.Resources = core.ResourceRequirements{} // An ephemeral container must not have any.
-	if adjust != nil {
-		adjust(&container)
+	if command.adjust != nil {
+		command.adjust(&container)
 	}
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": p.UID},
@@ -97,7 +108,10 @@ func (c *cluster) addEphemeral(ctx context.Context, p *core.Pod, adjust func(*co
 	if isGone(err) {
 		return "", errPodReplaced
 	}
-	return container.Name, err
+	if err != nil {
+		return "", requestError{err}
+	}
+	return container.Name, nil
 }
 
 // checkEphemeralMounts fails if Kubernetes would reject a copy of the starter as an ephemeral container.
@@ -110,15 +124,23 @@ func (s *starter) checkEphemeralMounts() error {
 }
 
 // awaitExit waits until a container that runs once has exited. It gives up if the container is not running at the deadline.
-func (c *cluster) awaitExit(ctx context.Context, pod *core.Pod, container string, deadline time.Time) (o output, err error) {
-	err = pollEverySecond(ctx, func() (bool, error) {
+func (c *cluster) awaitExit(ctx context.Context, pod *core.Pod, container string, deadline time.Time, awaitsEtcd bool) (output, error) {
+	var o output
+	err := pollEverySecond(ctx, func() (bool, error) {
 		p, err := c.podClient().Get(ctx, pod.Name, meta.GetOptions{})
-		switch {
-		case apierrors.IsNotFound(err), err == nil && (p.UID != pod.UID || !isLive(p)):
+		if apierrors.IsNotFound(err) || err == nil && (p.UID != pod.UID || !isLive(p)) {
 			return false, errPodReplaced
-		case err != nil:
+		}
+		if err != nil {
 			c.user.showWait(pod.Name, err.Error)
 			return false, nil //nolint:nilerr // The next poll retries.
+		}
+		state := c.stateOf(ctx, p)
+		// A member that has just been added still shows the refusal of its empty volume.
+		lacksEtcd := awaitsEtcd && state.hasFailed() && failure(p) != statusUnsafe
+		switch {
+		case state == podUnreachable, lacksEtcd:
+			return false, errors.New(c.describe(ctx, p))
 		case lastRun(p, container) != nil:
 			o, err = c.readOutput(ctx, p, container, wholeLogLines)
 			return true, err
@@ -132,15 +154,4 @@ func (c *cluster) awaitExit(ctx context.Context, pod *core.Pod, container string
 		return false, nil
 	})
 	return o, err
-}
-
-// describeStart says why a container is not running yet. The state of the pod's other containers is not the cause.
-func (c *cluster) describeStart(ctx context.Context, p *core.Pod, container string) string {
-	if isUnschedulable(p) {
-		return c.describe(ctx, p)
-	}
-	if containerStatus(p, container).State.Waiting != nil {
-		return c.describeContainer(ctx, p, container)
-	}
-	return container + " has not started"
 }

@@ -16,17 +16,15 @@ type stage struct {
 	pods []*core.Pod
 	// mustRepeat selects pods that already have the task, but must run it again. It may be nil.
 	mustRepeat func(*core.Pod) bool
-	// isDone is called only for a pod that has the task, and not again once it has returned true.
+	// offersLostVolumes is set while no data has been replaced yet. follow may then return errVolumesEmptied.
+	offersLostVolumes bool
+	// isDone is called only for a reachable pod that has the task, and not again once it has returned true.
 	isDone func(*core.Pod) (bool, error)
 }
 
 // follow restarts the stage's pods as needed, and waits until they have completed it.
 func (c *cluster) follow(ctx context.Context, s stage) error {
-	stale := map[types.UID]bool{}
-	for _, p := range s.pods {
-		// After a failure, the kubelet may not retry for five minutes.
-		stale[p.UID] = failure(p) != 0 || s.mustRepeat != nil && s.mustRepeat(p)
-	}
+	stale := c.stalePods(s)
 	done := map[types.UID]bool{}
 	return c.poll(ctx, func() (bool, error) {
 		if c.task() != s.task {
@@ -35,57 +33,71 @@ func (c *cluster) follow(ctx context.Context, s stage) error {
 		if !c.isTemplateObserved() {
 			return false, nil
 		}
-		var unfinished []*core.Pod
-		for _, earlier := range s.pods {
-			p := c.pod(earlier.Name)
-			hasTask := isLive(p) && !stale[p.UID] && taskOf(&p.Spec) == s.task
-			if hasTask && !done[p.UID] {
-				var err error
-				if done[p.UID], err = s.isDone(p); err != nil {
-					return false, err
-				}
-			}
-			if hasTask && done[p.UID] {
-				continue
-			}
-			unfinished = append(unfinished, p)
-			if !hasTask || !c.hasCurrentTemplate(p) {
-				if err := c.deletePod(ctx, p); err != nil {
-					return false, err
-				}
-				stale[p.UID] = true
-			}
+		unfinished, err := c.advance(ctx, s, stale, done)
+		if err != nil || len(unfinished) == 0 {
+			return true, err
 		}
 		for _, p := range unfinished {
-			if !stale[p.UID] && failure(p).needsHuman() {
-				return false, c.podFailedError(ctx, p)
+			if stale[p.UID] {
+				c.showWaitForPod(ctx, p)
+			} else if err := c.keepWaitingFor(ctx, p); err != nil {
+				return false, err
 			}
-			c.showWaitForPod(ctx, p)
 		}
-		return len(unfinished) == 0, nil
+		if !s.offersLostVolumes {
+			return false, nil
+		}
+		hasAsked, err := c.offerLostVolumes(ctx)
+		if hasAsked && err == nil { // The other pods' time limit may have passed during the question.
+			err = c.refresh(ctx)
+			if !c.mostPodsReady() {
+				stale = c.stalePods(s)
+			}
+		}
+		return false, err
 	})
+}
+
+// stalePods returns the pods that must restart even if they have the task.
+func (c *cluster) stalePods(s stage) map[types.UID]bool {
+	stale := map[types.UID]bool{}
+	for _, earlier := range s.pods {
+		p := c.pod(earlier.Name)
+		// After a failure, the kubelet may not retry for five minutes.
+		stale[p.UID] = failure(p) != 0 || s.mustRepeat != nil && s.mustRepeat(p)
+	}
+	return stale
+}
+
+// advance restarts the pods that must run the task, and returns those that have not completed the stage. It updates stale and done.
+func (c *cluster) advance(ctx context.Context, s stage, stale, done map[types.UID]bool) (unfinished []*core.Pod, err error) {
+	for _, earlier := range s.pods {
+		p := c.pod(earlier.Name)
+		hasTask := isLive(p) && !stale[p.UID] && taskOf(&p.Spec) == s.task
+		if hasTask && !done[p.UID] && c.stateOf(ctx, p) != podUnreachable {
+			if hasStartedTask(p) {
+				c.historyOf(p.Name).wasRead = true
+			}
+			if done[p.UID], err = s.isDone(p); err != nil {
+				return nil, err
+			}
+		}
+		if hasTask && done[p.UID] {
+			continue
+		}
+		unfinished = append(unfinished, p)
+		if !hasTask || !c.hasCurrentTemplate(p) {
+			if err := c.deletePod(ctx, p); err != nil {
+				return nil, err
+			}
+			stale[p.UID] = true
+		}
+	}
+	return unfinished, nil
 }
 
 func (c *cluster) hasCurrentTemplate(p *core.Pod) bool {
 	return p.Labels[apps.StatefulSetRevisionLabel] == c.set.Status.UpdateRevision
-}
-
-// podFailedError reports a pod that cannot complete the task.
-func (c *cluster) podFailedError(ctx context.Context, p *core.Pod) error {
-	cause := c.describe(ctx, p)
-	if o, err := c.readOutput(ctx, p, c.task().container, recentLogLines); err == nil && o.status != 0 {
-		cause = o.err().Error()
-	}
-	return withHints(p.Name+": "+cause, c.stuckTaskHints(p.Name)...)
-}
-
-// stuckTaskHints lists the ways out of a task that a pod cannot complete.
-func (c *cluster) stuckTaskHints(pod string) []string {
-	return []string{
-		"fix the cause, and run the command again",
-		"if the volume of " + pod + " is damaged or lost, copy it if you can, and first run " + c.commandLine("replace", pod),
-		"to give up, run " + c.commandLine("cancel"),
-	}
 }
 
 // readResult decodes what one of a task's containers has printed. It returns false if that container has not succeeded yet.
@@ -113,36 +125,39 @@ func (c *cluster) awaitReady(ctx context.Context, t task) error {
 // Kubernetes could restart several of them at once.
 func (c *cluster) awaitAvailable(ctx context.Context) error {
 	return c.poll(ctx, func() (bool, error) {
-		if c.allPodsReady() && int(c.set.Status.AvailableReplicas) >= len(c.pods) {
-			return true, nil
-		}
-		for _, p := range c.pods {
-			if !isReady(p) {
-				c.showWaitForPod(ctx, p)
-				return false, nil
+		for _, p := range filter(c.pods, func(p *core.Pod) bool { return !isReady(p) }) {
+			if err := c.keepWaitingFor(ctx, p); err != nil {
+				return false, err
 			}
 		}
-		c.user.showWait("minReadySeconds", func() string {
-			return fmt.Sprintf("all pods must have been ready for %d seconds", c.set.Spec.MinReadySeconds)
-		})
-		return false, nil
+		return c.allPodsReady() && c.isMinReadyOver(), nil
 	})
+}
+
+// isMinReadyOver reports whether all pods are available. If not, it reports the wait.
+func (c *cluster) isMinReadyOver() bool {
+	if int(c.set.Status.AvailableReplicas) >= len(c.pods) {
+		return true
+	}
+	c.user.showWait("minReadySeconds", func() string {
+		return fmt.Sprintf("all pods must have been ready for %d seconds", c.set.Spec.MinReadySeconds)
+	})
+	return false
 }
 
 // finish removes a task that all pods have completed. problem is what went wrong since then, or nil.
 func (c *cluster) finish(ctx context.Context, t task, problem error) error {
 	if err := c.awaitAvailable(ctx); err != nil {
-		return err
+		return errors.Join(err, problem)
 	}
-	for _, p := range c.pods { // An interrupted cancel may have held a pod that was not restarted since.
-		if err := c.release(ctx, p); err != nil {
-			return errors.Join(err, problem)
-		}
+	if err := c.releaseAll(ctx); err != nil { // An interrupted cancel may have held a pod that was not restarted since.
+		return errors.Join(err, problem)
 	}
 	if err := c.replaceTask(ctx, t, additions{}); err != nil {
 		return errors.Join(err, problem)
 	}
 	c.reportRemoval()
+	c.warnOfSharedNode()
 	if problem != nil {
 		return problem
 	}

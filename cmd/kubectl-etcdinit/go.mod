@@ -14,6 +14,7 @@ require (
 	k8s.io/apimachinery v0.37.4
 	k8s.io/cli-runtime v0.37.4
 	k8s.io/client-go v0.37.4
+	k8s.io/component-helpers v0.37.4
 	sigs.k8s.io/yaml v1.6.0
 )
 

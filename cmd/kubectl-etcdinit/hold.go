@@ -29,6 +29,15 @@ func (c *cluster) release(ctx context.Context, p *core.Pod) error {
 	return c.patchFinalizers(ctx, p, "$deleteFromPrimitiveList/finalizers")
 }
 
+func (c *cluster) releaseAll(ctx context.Context) error {
+	for _, p := range c.pods {
+		if err := c.release(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // patchFinalizers adds or removes holdFinalizer. key is the directive of a strategic merge patch.
 func (c *cluster) patchFinalizers(ctx context.Context, p *core.Pod, key string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": p.UID, key: []string{holdFinalizer}}})

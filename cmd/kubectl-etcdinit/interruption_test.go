@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,6 +114,7 @@ func TestCancelAfterKill(t *testing.T) {
 					if !hasNewCluster {
 						assert.EqualValues(t, clusterRevision, w.revisionOf(oldCluster))
 						assert.NotContains(t, text, "too late")
+						assert.Equal(t, hadTask, strings.Contains(text, dataRemains))
 					} else if hadTask {
 						assert.Contains(t, text, "too late")
 					}

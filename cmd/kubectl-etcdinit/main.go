@@ -27,6 +27,9 @@ import (
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // These are the authentication providers that kubectl has.
 )
 
+// version is the version of this tree, so that "go install" gives the same one as "make build". The linker can set another.
+var version = "v1.18.0"
+
 const (
 	exitFailure     = 1
 	exitInterrupted = 130

@@ -54,7 +54,7 @@ func (r memberReport) memberIn(p *core.Pod) member {
 
 // askMembers runs etcdinit members in a pod.
 func (c *cluster) askMembers(ctx context.Context, pod string) (report memberReport, err error) {
-	o, err := c.runInPod(ctx, pod, withSetting("timeout", "20s"), "members", "--output=json")
+	o, err := c.runInPod(ctx, pod, podCommand{args: []string{"members", "--output=json"}, adjust: withSetting("timeout", "20s")})
 	switch {
 	case err != nil:
 	case o.status != 0 && o.status != statusDisagree: // With statusDisagree, the report shows the problems.
@@ -90,12 +90,15 @@ func (r memberReport) unhealthyError(p *core.Pod) error {
 	return errors.New(strings.TrimSpace(strings.Join(lines, "\n")))
 }
 
-// hasQuorumWithout reports whether the healthy voters are a majority without the pod's member.
-func (r memberReport) hasQuorumWithout(p *core.Pod, otherReadyPods int) bool {
-	others := len(filter(r.Members, func(m member) bool { return m.isHealthyVoter() && !m.runsIn(p) }))
-	isIdentified := slices.ContainsFunc(r.Members, func(m member) bool { return m.runsIn(p) })
-	if s := findStarter(&p.Spec); !isIdentified && s != nil && isRunning(p, s.etcd.Name) {
-		others-- // Its member may be among those that were counted.
+// hasQuorumWithout reports whether the healthy voters are a majority without the members of the leaving pods.
+func (r memberReport) hasQuorumWithout(leaving []*core.Pod, otherReadyPods int) bool {
+	others := len(filter(r.Members, func(m member) bool { return m.isHealthyVoter() && !slices.ContainsFunc(leaving, m.runsIn) }))
+	for _, p := range leaving {
+		isIdentified := slices.ContainsFunc(r.Members, func(m member) bool { return m.runsIn(p) })
+		// Its member may be among those that were counted, even if its node does not respond to Kubernetes.
+		if s := findStarter(&p.Spec); !isIdentified && s != nil && isRunning(p, s.etcd.Name) {
+			others--
+		}
 	}
 	return min(others, otherReadyPods) > r.Voters/2
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -59,78 +58,26 @@ func hasSucceeded(p *core.Pod, container string) bool {
 	return run != nil && run.ExitCode == 0
 }
 
-// failure returns the exit status with which the pod's task or starter has last failed, or 0.
-func failure(p *core.Pod) exitStatus {
-	containers := []string{taskOf(&p.Spec).container, inspectContainer}
+// failedContainer returns the status of the task's container or the starter whose latest run has failed, or the zero value.
+func failedContainer(p *core.Pod) core.ContainerStatus {
+	containers := []string{taskOf(&p.Spec).container, copyContainer, inspectContainer}
 	if s := findStarter(&p.Spec); s != nil {
 		containers = append(containers, s.container.Name)
 	}
 	for _, container := range containers {
 		if run := lastRun(p, container); run != nil && run.ExitCode != 0 {
-			return exitStatus(run.ExitCode)
+			return containerStatus(p, container)
 		}
+	}
+	return core.ContainerStatus{}
+}
+
+// failure returns the exit status with which the pod's task or starter has last failed, or 0.
+func failure(p *core.Pod) exitStatus {
+	if run := lastRun(p, failedContainer(p).Name); run != nil {
+		return exitStatus(run.ExitCode)
 	}
 	return 0
-}
-
-// describe says in one line why a pod is not ready.
-func (c *cluster) describe(ctx context.Context, p *core.Pod) string {
-	switch {
-	case !exists(p):
-		return "the pod does not exist yet"
-	case isHeld(p):
-		return "cancel keeps it from restarting until etcd runs in the pods that have data"
-	case !isLive(p) && time.Since(p.DeletionTimestamp.Time) > 0: // The grace period is over.
-		return fmt.Sprintf("the pod is still terminating. Only if its node %s is powered off, run kubectl delete pod %s --force %s",
-			p.Spec.NodeName, p.Name, strings.Join(c.kubeFlags, " "))
-	case !isLive(p):
-		return "the pod is terminating"
-	case isReady(p):
-		return "ready"
-	case isUnschedulable(p):
-		return "the pod cannot be scheduled: " + oneLine(condition(p, core.PodScheduled).Message)
-	}
-	for _, status := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		if text := c.describeContainer(ctx, p, status.Name); text != "" {
-			return text
-		}
-	}
-	return cmp.Or(oneLine(condition(p, core.PodReady).Message), "the pod is starting")
-}
-
-// describeContainer returns "" if the container does not keep its pod from being ready.
-func (c *cluster) describeContainer(ctx context.Context, p *core.Pod, container string) string {
-	status := containerStatus(p, container)
-	run := lastRun(p, container)
-	s := findStarter(&p.Spec)
-	isInit := s != nil && !s.isExec() && container == s.container.Name
-	switch {
-	case status.Ready, hasSucceeded(p, container):
-		return ""
-	case run != nil:
-		return fmt.Sprintf("%s exited with status %d: %s", container, run.ExitCode, c.lastMessage(ctx, p, container))
-	case status.State.Waiting != nil:
-		return oneLine(container + " has not started: " + status.State.Waiting.Reason + " " + status.State.Waiting.Message)
-	case isTaskName(container), isInit:
-		return container + ": " + c.lastMessage(ctx, p, container)
-	case s != nil && container == s.container.Name:
-		// With exec, the log may end with any line of etcd, which seldom shows the cause.
-		if message := c.lastMessage(ctx, p, container); strings.HasPrefix(message, "waiting:") {
-			return container + ": " + message
-		}
-	}
-	return "the container " + container + " is not ready"
-}
-
-// showWaitForPod reports why a pod is not ready, if the wait takes long.
-func (c *cluster) showWaitForPod(ctx context.Context, p *core.Pod) {
-	c.user.showWait(p.Name, func() string {
-		text := c.describe(ctx, p)
-		if isUnschedulable(p) && c.task().exists() {
-			text += "\n    If its volume is lost, press Ctrl-C, run " + c.commandLine("replace", p.Name) + ", and repeat this command."
-		}
-		return text
-	})
 }
 
 // deletePod deletes this very pod, and never a later one with the same name.

@@ -16,6 +16,11 @@ import (
 // permission is a verb and a resource in kubectl's notation, such as "patch statefulsets.apps" or "get pods/log".
 type permission string
 
+const (
+	deleteClaimsPermission permission = "delete persistentvolumeclaims"
+	listCronJobsPermission permission = "list cronjobs.batch"
+)
+
 func podPermissions() []permission {
 	return []permission{
 		"get pods", "get pods/log", "patch pods", "delete pods", "patch pods/ephemeralcontainers", "get persistentvolumeclaims",
@@ -25,12 +30,27 @@ func podPermissions() []permission {
 func taskPermissions() []permission { return append(podPermissions(), "patch statefulsets.apps") }
 
 func jobPermissions() []permission {
-	return []permission{"list cronjobs.batch", "create pods", "get pods", "get pods/log", "delete pods"}
+	return []permission{listCronJobsPermission, "create pods", "get pods", "get pods/log", "delete pods"}
+}
+
+func replacePermissions() []permission { return append(podPermissions(), deleteClaimsPermission) }
+
+// procedurePermissions returns what recover and restore need.
+func procedurePermissions() []permission {
+	return slices.Concat(taskPermissions(), jobPermissions(), []permission{"list controllerrevisions.apps"})
 }
 
 // checkPermissions fails with a list of all the permissions that the user lacks.
 func (c *cluster) checkPermissions(ctx context.Context, needed ...[]permission) error {
-	var missing []string
+	missing, err := c.missingPermissions(ctx, needed...)
+	if len(missing) == 0 {
+		return err
+	}
+	return withHints("you lack permissions in the namespace "+c.set.Namespace+". Nothing was changed\n\n  "+strings.Join(missing, "\n  "),
+		"bind a Role with these permissions to your user, or use another --context")
+}
+
+func (c *cluster) missingPermissions(ctx context.Context, needed ...[]permission) (missing []string, err error) {
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed...)))) {
 		attributes := &authorization.ResourceAttributes{Namespace: c.set.Namespace}
 		attributes.Verb, attributes.Resource, _ = strings.Cut(string(p), " ")
@@ -42,17 +62,13 @@ func (c *cluster) checkPermissions(ctx context.Context, needed ...[]permission) 
 		review := &authorization.SelfSubjectAccessReview{Spec: authorization.SelfSubjectAccessReviewSpec{ResourceAttributes: attributes}}
 		review, err := c.client.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, meta.CreateOptions{})
 		if err != nil {
-			return fmt.Errorf("cannot check your permissions: %w", err)
+			return nil, fmt.Errorf("cannot check your permissions: %w", err)
 		}
 		if !review.Status.Allowed {
 			missing = append(missing, string(p))
 		}
 	}
-	if len(missing) == 0 {
-		return nil
-	}
-	return withHints("you lack permissions in the namespace "+c.set.Namespace+". Nothing was changed\n\n  "+strings.Join(missing, "\n  "),
-		"bind a Role with these permissions to your user, or use another --context")
+	return missing, nil
 }
 
 // unsupportedError lists what the StatefulSet lacks. It returns nil if the list is empty.
@@ -93,17 +109,29 @@ func (c *cluster) keepsDataOnClaims() bool {
 	return mount != nil && isClaim(*mount)
 }
 
+// ephemeralProblems returns the reasons why replace could not run its steps in a pod.
+func (c *cluster) ephemeralProblems() []string {
+	if err := c.starter.checkEphemeralMounts(); err != nil {
+		return []string{err.Error() + "."}
+	}
+	return nil
+}
+
 // taskProblems returns the reasons why a task would not run in all pods at the same time, or not alone.
-func (c *cluster) taskProblems() []string {
-	problems := c.restartProblems()
+func (c *cluster) taskProblems() (problems []string) {
 	spec := &c.set.Spec
 	if spec.PodManagementPolicy != apps.ParallelPodManagement {
 		problems = append(problems, "It needs podManagementPolicy: Parallel, because each member waits for all others.")
 	}
-	rolling := spec.UpdateStrategy.RollingUpdate
-	hasNoPartition := rolling != nil && (rolling.Partition == nil || *rolling.Partition == 0)
-	if spec.UpdateStrategy.Type == apps.RollingUpdateStatefulSetStrategyType && !hasNoPartition {
-		problems = append(problems, "It needs updateStrategy.rollingUpdate.partition: 0, or deleted pods return with the old template.")
+	const needsPartition = "It needs updateStrategy.rollingUpdate.partition: 0, or deleted pods return with the old template."
+	switch rolling := spec.UpdateStrategy.RollingUpdate; {
+	case spec.UpdateStrategy.Type != apps.RollingUpdateStatefulSetStrategyType:
+	case rolling == nil:
+		patch := c.kubectl("patch", "statefulset", c.set.Name, "-p", `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}`)
+		problems = append(problems, needsPartition+" Add it to your manifest. This command sets it now, and restarts no pod:\n    "+patch)
+	case rolling.Partition != nil && *rolling.Partition > 0:
+		problems = append(problems, fmt.Sprintf("%s Removing its partition of %d starts a rollout of any change that it holds back.",
+			needsPartition, *rolling.Partition))
 	}
 	if c.starter.isExec() && !hasProbe(&c.starter.etcd) {
 		problems = append(problems, "Its container "+c.starter.etcd.Name+" needs a readiness probe, or a waiting pod counts as ready.")
@@ -125,11 +153,11 @@ func (c *cluster) checkCanRunTask(ctx context.Context, container string) error {
 	if unfinished := c.task(); unfinished.exists() && unfinished.container != container {
 		return withHints("the StatefulSet has an unfinished "+unfinished.command()+". Nothing was changed", c.finishOrCancelHints()...)
 	}
-	if err := c.unsupportedError(task{container: container}.command(), c.taskProblems()); err != nil {
+	if err := c.unsupportedError(task{container: container}.command(), slices.Concat(c.restartProblems(), c.taskProblems())); err != nil {
 		return err
 	}
 	if err := c.checkCanConfirm(); err != nil {
 		return err
 	}
-	return c.checkPermissions(ctx, taskPermissions(), jobPermissions(), []permission{"list controllerrevisions.apps"})
+	return c.checkPermissions(ctx, procedurePermissions())
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,11 @@ type rescueOutput struct {
 	Skipped string // why the member starts as usual
 }
 
+// skipReason leaves out the advice to restart the members, which the plugin does itself.
+func (o rescueOutput) skipReason() string {
+	return oneLine(strings.TrimSuffix(o.Skipped, ": restart all of them at the same time"))
+}
+
 // recoverQuorum is the command recover.
 func (c *cluster) recoverQuorum(ctx context.Context) error {
 	if err := c.checkCanRunTask(ctx, recoverContainer); err != nil {
@@ -26,6 +32,15 @@ func (c *cluster) recoverQuorum(ctx context.Context) error {
 			return err
 		}
 	}
+	for {
+		if err := c.recoverOnce(ctx); !errors.Is(err, errVolumesEmptied) {
+			return err
+		}
+	}
+}
+
+// recoverOnce plans the recovery from the present state of the volumes, and carries it out.
+func (c *cluster) recoverOnce(ctx context.Context) error {
 	unfinished := c.task()
 	result, err := c.recoveryResult(ctx, cmp.Or(unfinished, c.recentTask()))
 	switch {
@@ -142,7 +157,12 @@ func hasInspected(p *core.Pod) bool { return hasSucceeded(p, inspectContainer) }
 // runRecovery restarts all pods with the confirmed task, and returns the recovered data.
 func (c *cluster) runRecovery(ctx context.Context, t task) (*memberData, error) {
 	isDone := func(p *core.Pod) (bool, error) { return hasInspected(p), nil }
-	if err := c.follow(ctx, stage{task: t, pods: c.pods, mustRepeat: hasInspected, isDone: isDone}); err != nil {
+	mustRepeat := func(p *core.Pod) bool {
+		// Until all pods have started, each is using up its time limit.
+		allHaveStarted := len(filter(c.pods, hasStartedTask)) == len(c.pods)
+		return hasInspected(p) || hasStartedTask(p) && !allHaveStarted
+	}
+	if err := c.follow(ctx, stage{task: t, pods: c.pods, mustRepeat: mustRepeat, offersLostVolumes: true, isDone: isDone}); err != nil {
 		return nil, err
 	}
 	if result, err := c.recoveryResult(ctx, t); result != nil || err != nil {
@@ -152,7 +172,7 @@ func (c *cluster) runRecovery(ctx context.Context, t task) (*memberData, error) 
 	for _, p := range c.pods {
 		var answer rescueOutput
 		if _, found, _ := c.readResult(ctx, p, recoverContainer, &answer); found {
-			lines = append(lines, "  "+p.Name+": "+oneLine(answer.Skipped))
+			lines = append(lines, "  "+p.Name+": "+answer.skipReason())
 		}
 	}
 	return nil, withHints(strings.Join(lines, "\n"), "run the command again", "to give up, run "+c.commandLine("cancel"))
@@ -178,6 +198,7 @@ func (c *cluster) recoveryResult(ctx context.Context, t task) (*memberData, erro
 // completeRecovery waits for the new cluster, saves a snapshot unless an old one is newer, and finishes.
 func (c *cluster) completeRecovery(ctx context.Context, t task, result *memberData) error {
 	c.user.say("Recovered cluster %s as the new cluster %s.", t.oldCluster, result.ClusterID)
+	c.user.say("The recovered data has revision %d.", result.Restored.Revision)
 	if err := c.awaitReady(ctx, t); err != nil {
 		return err
 	}
@@ -191,6 +212,7 @@ func (c *cluster) completeRecovery(ctx context.Context, t task, result *memberDa
 // reportRecentRecovery repeats the outcome of a recovery whose command was interrupted after its last change.
 func (c *cluster) reportRecentRecovery(ctx context.Context, result *memberData) error {
 	c.user.say("The quorum was just recovered, as the new cluster %s, so nothing was changed.", result.ClusterID)
+	c.user.say("The recovered data has revision %d.", result.Restored.Revision)
 	if _, err := c.compareWithSnapshots(ctx, c.recentTask().oldCluster, result.Restored); err != nil {
 		return err
 	}

@@ -6,33 +6,36 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	core "k8s.io/api/core/v1"
 )
+
+// quorumLimit is how long the members may take to form the quorum that a dry run has forecast.
+const quorumLimit = 5 * time.Minute
+
+// errEnoughDisks ends a dry run. etcdinit skips the rest of it as soon as it has seen enough disks for a quorum.
+var errEnoughDisks = errors.New("enough members have their data for a quorum")
 
 // surveyDisks restarts all pods for the dry run. It returns the best-informed survey, and the warnings in all logs.
 // After an error, the task remains, so that replace can empty a volume that is lost or damaged.
 func (c *cluster) surveyDisks(ctx context.Context, dryRun task, disks []disk) (best *survey, warnings []string, err error) {
 	c.user.say("Restarting all pods for a dry run.")
-	hasQuorum := false
 	err = c.follow(ctx, stage{
-		task: dryRun, pods: c.pods, mustRepeat: hasFinishedRescue,
+		// A pod that is still waiting has used up some of its time limit.
+		task: dryRun, pods: c.pods, mustRepeat: hasStartedTask, offersLostVolumes: true,
 		isDone: func(p *core.Pod) (bool, error) {
-			if hasQuorum {
-				return true, nil
-			}
 			var answer rescueOutput
 			o, found, err := c.readResult(ctx, p, recoverContainer, &answer)
-			if !found {
+			switch {
+			case !found:
 				return false, err
-			}
-			// etcdinit skips the rest of the dry run as soon as it has seen enough disks for a quorum.
-			if hasQuorum = answer.Skipped != "" && answer.Remains.canRestart(); hasQuorum {
-				best = nil
-			} else if answer.Skipped != "" {
-				return false, c.dryRunSkippedError(ctx, p, answer.Skipped, o.warnings(), disks)
-			}
-			if best == nil || len(answer.Remains.Moved) > len(best.Moved) {
+			case answer.Skipped != "" && answer.Remains.canRestart():
+				best = &answer.Remains
+				return false, errEnoughDisks
+			case answer.Skipped != "":
+				return false, c.dryRunSkippedError(ctx, p, answer.skipReason(), o.warnings(), disks)
+			case best == nil || len(answer.Remains.Moved) > len(best.Moved):
 				best = &answer.Remains
 			}
 			for _, warning := range o.warnings() {
@@ -43,6 +46,9 @@ func (c *cluster) surveyDisks(ctx context.Context, dryRun task, disks []disk) (b
 			return true, nil
 		},
 	})
+	if errors.Is(err, errEnoughDisks) {
+		err = nil
+	}
 	return best, warnings, err
 }
 
@@ -54,7 +60,7 @@ func (c *cluster) dryRunSkippedError(ctx context.Context, p *core.Pod, why strin
 	for _, other := range filter(c.podsExcept(p.Name), func(p *core.Pod) bool { return !hasFinishedRescue(p) }) {
 		evidence = append(evidence, other.Name+": "+c.describe(ctx, other))
 	}
-	cause := strings.TrimSpace("the dry run has no result on " + p.Name + ": " + oneLine(why) + "\n\n" + strings.Join(evidence, "\n"))
+	cause := strings.TrimSpace("the dry run has no result on " + p.Name + ": " + why + "\n\n" + strings.Join(evidence, "\n"))
 	if committed, found := findDisk(disks, disk.hasCommitted); found {
 		restore := []string{"restore"}
 		if committed.commit != nil {
@@ -65,7 +71,7 @@ func (c *cluster) dryRunSkippedError(ctx context.Context, p *core.Pod, why strin
 			"if it has had no quorum since then, run "+c.commandLine("cancel")+", and then "+c.commandLine(restore...))
 	}
 	if unusable, found := findDisk(disks, func(d disk) bool { return d.isUnread() || d.hasData() && !d.isIntact() }); found {
-		return withHints(cause, c.stuckTaskHints(unusable.pod)...)
+		return withHints(cause, c.stuckHints(unusable.pod)...)
 	}
 	return withHints(cause, "run the command again, which also ends the recovery if the quorum is back",
 		"to give up, run "+c.commandLine("cancel"))
@@ -85,7 +91,11 @@ func (c *cluster) confirmSurvey(ctx context.Context, dryRun task, remains *surve
 			"to give up, run "+c.commandLine("cancel"))
 	}
 	if remains.canRestart() {
-		c.user.say("%s\nThe cluster needs no recovery.", strings.Join(slices.Concat(verdict, warnings), "\n"))
+		c.user.say("%s", strings.Join(slices.Concat(verdict, warnings), "\n"))
+		if err := c.awaitQuorum(ctx, remains); err != nil {
+			return task{}, err
+		}
+		c.user.say("The cluster has a quorum, so it needs no recovery.")
 		return task{}, c.cancelTask(ctx, dryRun)
 	}
 	const check = "Answer no if a pod that should have data shows none. Stop all clients, and keep lost nodes powered off."
@@ -101,4 +111,30 @@ func (c *cluster) confirmSurvey(ctx context.Context, dryRun task, remains *surve
 	}
 	t := recoveryOf(newest.logPosition)
 	return t, c.replaceTask(ctx, dryRun, c.starter.recoverAdditions(t))
+}
+
+// awaitQuorum waits until the disks that the dry run has counted do form a quorum. If etcd cannot run on enough of them,
+// the task remains, so that replace can empty such a volume.
+func (c *cluster) awaitQuorum(ctx context.Context, remains *survey) error {
+	deadline := time.Now().Add(quorumLimit)
+	return c.poll(ctx, func() (bool, error) {
+		if c.mostPodsReady() {
+			return true, nil
+		}
+		counted := filter(c.pods, func(p *core.Pod) bool { return !remains.lacksData(p.Name) && !isUnschedulable(p) })
+		failed := filter(counted, func(p *core.Pod) bool { return c.stateOf(ctx, p).hasFailed() })
+		// A pod that the survey does not name may be empty, and then refuses to start only because of that.
+		failedWithData := filter(failed, func(p *core.Pod) bool { return failure(p) != statusUnsafe })
+		if len(failedWithData) > 0 && len(counted)-len(failed) <= len(c.pods)/2 {
+			return false, c.podFailedError(ctx, failedWithData[0])
+		}
+		if time.Now().After(deadline) {
+			return false, withHints("enough members have their data, but they have not formed a quorum",
+				append([]string{"to see what each pod is waiting for, run " + c.commandLine("status")}, c.stuckHints("" /* pod */)...)...)
+		}
+		for _, p := range filter(c.pods, func(p *core.Pod) bool { return !remains.lacksData(p.Name) && !isReady(p) }) {
+			c.showWaitForPod(ctx, p)
+		}
+		return false, nil
+	})
 }

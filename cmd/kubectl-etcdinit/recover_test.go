@@ -149,7 +149,9 @@ func TestRecoverWithoutBackups(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
 		w.change(func() { w.cronJobs = nil })
-		assert.Contains(t, w.succeeds("recover --yes"), "Cannot compare the recovered data with the snapshots")
+		text := w.succeeds("recover --yes")
+		assert.Contains(t, text, "Cannot compare the recovered data with the snapshots")
+		assert.Contains(t, text, "The recovered data has revision 100.")
 		w.wantHealthy("c2", clusterRevision)
 	})
 }
@@ -191,6 +193,8 @@ func TestVerdictMatchesEtcdinit(t *testing.T) {
 	content, err := os.ReadFile("testdata/verdicts.jsonl")
 	require.NoError(t, err)
 	require.NotEmpty(t, content)
+	adviceForHosts := strings.NewReplacer(", so just start etcd there", "", " (then replace the lost members)", "",
+		"\nif the peer URLs have changed, follow the output of a node that has data", "")
 	for line := range strings.Lines(string(content)) {
 		var want struct {
 			Remains          survey
@@ -199,6 +203,7 @@ func TestVerdictMatchesEtcdinit(t *testing.T) {
 			Cluster, AtLeast string
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &want))
+		want.Verdict = adviceForHosts.Replace(want.Verdict)
 		assert.Equal(t, want.Verdict, strings.Join(want.Remains.verdict(), "\n"), line)
 		assert.Equal(t, want.CanRestart, want.Remains.canRestart(), line)
 		if want.Cluster != "" {

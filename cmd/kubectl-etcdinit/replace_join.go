@@ -16,17 +16,16 @@ func (c *cluster) join(ctx context.Context, pod string, isOutgoing func(*core.Po
 	hasRefused := false
 	err := c.poll(ctx, func() (bool, error) {
 		p := c.pod(pod)
-		if isLive(p) && !isOutgoing(p) {
-			hasRefused = failure(p) == statusUnsafe
-			if hasRefused || runsEtcd(p) || isReady(p) {
-				return true, nil
-			}
-			if failure(p).needsHuman() {
-				return false, withHints(pod+": "+c.describe(ctx, p), "fix the cause, and run the command again")
-			}
+		if isOutgoing(p) {
+			c.showWaitForPod(ctx, p)
+			return false, nil
 		}
-		c.user.showWait(pod, func() string { return c.describe(ctx, p) })
-		return false, nil
+		state := c.stateOf(ctx, p)
+		hasRefused = state == podRefused && failure(p) == statusUnsafe
+		if hasRefused || state == podReady || runsEtcd(p, state) {
+			return true, nil
+		}
+		return false, c.keepWaitingFor(ctx, p)
 	})
 	if err != nil {
 		return err
@@ -44,12 +43,12 @@ func (c *cluster) join(ctx context.Context, pod string, isOutgoing func(*core.Po
 		if isReady(c.pod(pod)) {
 			return true, nil
 		}
-		c.user.showWait(pod, func() string { return c.describe(ctx, c.pod(pod)) })
-		return false, nil
+		return false, c.keepWaitingFor(ctx, c.pod(pod))
 	})
 	if err != nil {
 		return err
 	}
+	c.warnOfSharedNode()
 	c.user.say("%s is a voting member.", pod)
 	if c.task().exists() {
 		c.user.say("The StatefulSet still has an unfinished %s. To finish it, run %s.", c.task().command(), c.commandLine(c.task().command()))
@@ -65,7 +64,7 @@ func (c *cluster) runJoinStep(ctx context.Context, pod string, command ...string
 		setSetting(container, "timeout", "0")
 	}
 	for attempt := 1; ; attempt++ {
-		o, err := c.runInPod(ctx, pod, allowReplacing, command...)
+		o, err := c.runInPod(ctx, pod, podCommand{args: command, adjust: allowReplacing, awaitsEtcd: command[0] == "promote"})
 		if err == nil && o.status.isRetryable() && attempt < joinAttempts {
 			continue
 		}

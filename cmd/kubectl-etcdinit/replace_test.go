@@ -175,10 +175,11 @@ func TestQuorumWithoutUnidentifiedMember(t *testing.T) {
 		return member{Name: name, Role: "voter", Standing: "same", PeerURLs: []string{url}}
 	}
 	report := memberReport{Voters: 3, Members: []member{healthy("a", "http://a:2380"), healthy("b", "http://b:2380")}}
-	assert.False(t, report.hasQuorumWithout(pod, 2), "a or b may be the pod's own member")
+	leaving := []*core.Pod{pod}
+	assert.False(t, report.hasQuorumWithout(leaving, 2), "a or b may be the pod's own member")
 	report.Members = append(report.Members, member{Name: "c", Role: "voter", PeerURLs: []string{"http://etcd-2.etcd:2380"}})
-	assert.True(t, report.hasQuorumWithout(pod, 2))
-	assert.False(t, report.hasQuorumWithout(pod, 1), "only one other pod is ready")
+	assert.True(t, report.hasQuorumWithout(leaving, 2))
+	assert.False(t, report.hasQuorumWithout(leaving, 1), "only one other pod is ready")
 }
 
 // An interrupted replace can leave a PVC that the next restart of its pod deletes.
@@ -257,7 +258,7 @@ func TestReplaceOnNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {cluster: oldCluster, isNodeDown: true}})
-		const hint = "Only if its node node-etcd-2 is powered off, run kubectl delete pod etcd-2 --force -n db"
+		const hint = "its node node-etcd-2 does not respond. Only if that node is powered off, run kubectl delete pod etcd-2 --force -n db"
 		assert.Contains(t, w.run("recover --yes").text, hint)
 		r := w.run("replace etcd-2", "data-etcd-2")
 		assert.True(t, r.wasInterrupted)

@@ -8,30 +8,46 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// emptyVolumeDuringTask deletes a volume without a quorum, because a restore or a recovery needs every pod to start.
+// emptyVolumeDuringTask is the command replace without a quorum.
 func (c *cluster) emptyVolumeDuringTask(ctx context.Context, pod string) error {
+	if err := c.emptyVolume(ctx, pod, func() error { return nil }); err != nil {
+		return err
+	}
+	return c.reportEmptied(pod)
+}
+
+// emptyVolume deletes a volume without a quorum, because a restore or a recovery needs every pod to start.
+// callerCheck runs with the other checks, before and after the question.
+func (c *cluster) emptyVolume(ctx context.Context, pod string, callerCheck func() error) error {
 	t := c.task()
+	check := func() error {
+		if err := c.checkNoEmptyClusterCanStart(ctx, t, pod); err != nil {
+			return err
+		}
+		return callerCheck()
+	}
 	claims, before, err := c.inspectClaims(ctx, pod)
-	if err != nil {
+	if err != nil || c.isAlreadyEmpty(before, claims) {
 		return err
 	}
-	if c.isAlreadyEmpty(before, claims) {
-		return c.reportEmptied(pod)
-	}
-	if err := c.checkNoEmptyClusterCanStart(ctx, t, pod); err != nil {
+	if err := check(); err != nil {
 		return err
 	}
-	err = c.confirm(ctx, lastCopyQuestion(before, claims, " without a quorum"))
+	q := lastCopyQuestion(before, claims, " without a quorum")
+	if isUnschedulable(c.pod(pod)) {
+		q.warnings = append(q.warnings, c.locateVolumes(ctx, claims).text+" Answer no unless the disk or the node is permanently gone.")
+	}
+	err = c.confirm(ctx, q)
 	if err == nil {
 		err = c.refresh(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if after := c.inspect(ctx, c.pod(pod)); after.isIntact() && !before.isIntact() {
+	if after := c.inspect(ctx, c.pod(pod)); after.isUsable() && !before.isUsable() {
 		return withHints("the volume of "+pod+" can now be read, and its data is intact. Nothing was changed", c.finishOrCancelHints()...)
 	}
-	if err := c.checkNoEmptyClusterCanStart(ctx, t, pod); err != nil {
+	if err := check(); err != nil {
 		return err
 	}
 	if err := c.deleteClaims(ctx, claims); err != nil {
@@ -42,17 +58,13 @@ func (c *cluster) emptyVolumeDuringTask(ctx context.Context, pod string) error {
 		return err
 	}
 	// The PVC exists for as long as its pod, which never ends on a node that is down.
-	err = c.poll(ctx, func() (bool, error) {
+	return c.poll(ctx, func() (bool, error) {
 		if !exists(old) || c.pod(pod).UID != old.UID {
 			return true, nil
 		}
-		c.user.showWait(pod, func() string { return c.describe(ctx, c.pod(pod)) })
+		c.showWaitForPod(ctx, c.pod(pod))
 		return false, nil
 	})
-	if err != nil {
-		return err
-	}
-	return c.reportEmptied(pod)
 }
 
 // lastCopyQuestion asks before PVCs are deleted whose data the other members may lack. more continues the action.
@@ -87,12 +99,16 @@ func (c *cluster) checkNoEmptyClusterCanStart(ctx context.Context, t task, pod s
 	if c.task() != t {
 		return c.taskChangedError()
 	}
-	lacksTask := func(p *core.Pod) bool { return isLive(p) && taskOf(&p.Spec).container != t.container }
-	if !c.isTemplateObserved() || slices.ContainsFunc(c.podsExcept(pod), lacksTask) {
+	if !c.isTemplateObserved() || !c.allPodsHaveTask(c.podsExcept(pod)) {
 		return withHints("not all pods have restarted for the unfinished "+t.command()+". Nothing was changed",
 			"first run "+c.commandLine(t.command())+" again")
 	}
 	return nil
+}
+
+// allPodsHaveTask reports whether each of the pods has the StatefulSet's procedure, or will return with it.
+func (c *cluster) allPodsHaveTask(pods []*core.Pod) bool {
+	return !slices.ContainsFunc(pods, func(p *core.Pod) bool { return isLive(p) && taskOf(&p.Spec).container != c.task().container })
 }
 
 func (c *cluster) anotherPodHasUsableData(ctx context.Context, pod string) (bool, error) {
@@ -100,7 +116,7 @@ func (c *cluster) anotherPodHasUsableData(ctx context.Context, pod string) (bool
 	if err != nil {
 		return false, err
 	}
-	for _, d := range filter(disks, disk.isIntact) {
+	for _, d := range filter(disks, disk.isUsable) {
 		claim, err := c.terminatingClaim(ctx, d.pod)
 		if claim == "" {
 			return err == nil, err

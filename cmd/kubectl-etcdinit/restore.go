@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -56,17 +57,26 @@ func (c *cluster) restore(ctx context.Context) error {
 	if isRepeated, err := c.reportRecentRestore(ctx, facts.snapshot); isRepeated || err != nil {
 		return err
 	}
-	t, err := c.requestRestore(ctx, facts, b)
-	if errors.Is(err, errRestoredMeanwhile) {
-		return c.restore(ctx)
+	if err := c.checkSnapshot(ctx, b, escapeDollars(facts.snapshot.Path), facts.skipHashCheck); err != nil {
+		return fmt.Errorf("the check of the snapshot has failed: %w", err)
 	}
-	if err != nil {
-		return err
+	for {
+		t, err := c.requestRestore(ctx, facts, b)
+		if errors.Is(err, errRestoredMeanwhile) {
+			return c.restore(ctx)
+		}
+		if err == nil {
+			err = c.checkOnLastPod(ctx, t, facts.disks)
+		}
+		if err == nil {
+			err = c.completeRestore(ctx, t, b, "" /* newCluster */)
+		}
+		if !errors.Is(err, errVolumesEmptied) {
+			return err
+		}
+		// A restore in place may have become one to empty volumes.
+		facts.unfinished, facts.isConfirmed = t, true
 	}
-	if err := c.checkOnLastPod(ctx, t, facts.disks); err != nil {
-		return err
-	}
-	return c.completeRestore(ctx, t, b, "" /* newCluster */)
 }
 
 // normalizeClusterID returns an ID as etcdinit prints it.
@@ -123,11 +133,8 @@ func (c *cluster) reportRecentRestore(ctx context.Context, snapshot snapshotFile
 	return true, nil
 }
 
-// requestRestore checks the snapshot and the volumes, asks the user, and puts the task into the StatefulSet.
+// requestRestore checks the volumes, asks the user, and puts the task into the StatefulSet.
 func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backupJob) (task, error) {
-	if err := c.checkSnapshot(ctx, b, escapeDollars(f.snapshot.Path), f.skipHashCheck); err != nil {
-		return task{}, fmt.Errorf("the snapshot did not pass its check: %w", err)
-	}
 	err := c.refresh(ctx)
 	if err == nil {
 		f.disks, err = c.inspectAll(ctx, c.pods)
@@ -144,6 +151,11 @@ func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backup
 	if err != nil {
 		return task{}, err
 	}
+	for i, d := range f.disks {
+		if d.isUnread() && c.historyOf(d.pod).wasEmptied { // Its new volume is still being provisioned.
+			f.disks[i] = disk{pod: d.pod, Kind: diskEmpty}
+		}
+	}
 	if !f.unfinished.exists() && f.givenCluster == "" {
 		f.runningCluster = c.runningClusterID(ctx, f.disks)
 	}
@@ -153,12 +165,15 @@ func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backup
 	if err != nil {
 		return task{}, err
 	}
-	if err := c.checkSharedClaims(ctx, c.restoreAdditions(t, b).volumes); err != nil {
+	if err := c.checkSharedClaims(ctx, c.restoreAdditions(t, b).volumes, b.lastNode); err != nil {
 		return task{}, err
 	}
-	q.warnings = append(q.warnings, c.pruneWarnings(ctx, b, f.files, f.snapshot)...)
-	if err := c.confirm(ctx, q); err != nil {
-		return task{}, err
+	if f.needsConfirmation(t, q) {
+		q.warnings = slices.Concat(q.warnings, snapshotOwnerWarnings(&c.set.Spec.Template.Spec, c.starter, b),
+			c.pruneWarnings(ctx, b, f.files, f.snapshot))
+		if err := c.confirm(ctx, q); err != nil {
+			return task{}, err
+		}
 	}
 	if err := c.prepareForRestore(ctx, f, b); err != nil {
 		return task{}, err

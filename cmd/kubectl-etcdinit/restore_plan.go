@@ -20,6 +20,7 @@ type restoreFacts struct {
 	files       listing
 	disks       []disk
 	hasQuorum   bool
+	isConfirmed bool // the user of this very command has agreed to the unfinished restore
 	now         time.Time
 	// givenCluster is the value of --cluster-id, and runningCluster the ID that a running member has reported. Either may be "".
 	givenCluster, runningCluster string
@@ -61,6 +62,12 @@ func planRestore(f *restoreFacts) (task, question, error) {
 			"writes of that time. To keep them, answer no, and run "+f.recoverCommands()+".")
 	}
 	return t, q, nil
+}
+
+// needsConfirmation reports whether the plan could discard more than the user has already agreed to.
+func (f *restoreFacts) needsConfirmation(t task, q question) bool {
+	discardsNoMore := t == f.unfinished || t.oldCluster == ""
+	return !f.isConfirmed || !discardsNoMore || f.hasQuorum || q.name != ""
 }
 
 // check refuses a restore that would discard new writes, or would stop a serving cluster without being able to finish.
@@ -142,6 +149,14 @@ func (f *restoreFacts) canReuseRequest() bool {
 
 func (f *restoreFacts) warnings() []string {
 	warnings := []string{"Stop all clients first."}
+	if newer, found := f.newerSnapshot(); found && f.unfinished.snapshot == f.snapshot.Path {
+		commands := f.commandLine("restore", newer.Name)
+		if !allEmpty(f.disks) {
+			commands = f.commandLine("cancel") + ", and then " + commands
+		}
+		warnings = append(warnings, "This command continues an unfinished restore, but the old cluster has a newer snapshot, "+newer.Name+
+			". To restore that one instead, answer no, and run "+commands+".")
+	}
 	if len(f.disks) == 1 {
 		warnings = append(warnings, "A single member restores immediately, so you cannot cancel.")
 	}
@@ -161,6 +176,18 @@ func (f *restoreFacts) warnings() []string {
 			f.recoverCommands()+".")
 	}
 	return warnings
+}
+
+// newerSnapshot returns the latest snapshot that the old cluster has saved after the chosen one.
+func (f *restoreFacts) newerSnapshot() (snapshotFile, bool) {
+	for _, s := range slices.Backward(f.files.Snapshots) {
+		// A restore to empty volumes does not name the old cluster.
+		isOfOldCluster := f.unfinished.oldCluster == "" || s.ClusterID == f.unfinished.oldCluster
+		if isOfOldCluster && s.Time.After(f.snapshot.Time) {
+			return s, true
+		}
+	}
+	return snapshotFile{}, false
 }
 
 func (f *restoreFacts) recoverCommands() string {

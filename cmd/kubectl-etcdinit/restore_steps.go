@@ -11,7 +11,7 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// readyToRestore is the only phrase in etcdinit's log that the plugin relies on. A test in the main module reads it from here.
+// readyToRestore is the only phrase in etcdinit's log on which a step depends. A test in the main module reads it from here.
 const readyToRestore = "ready to restore"
 
 // checkOnLastPod lets the last pod read the snapshot with the members' own user, key and network. The others
@@ -31,14 +31,14 @@ func (c *cluster) checkOnLastPod(ctx context.Context, t task, disks []disk) erro
 			newCluster, err := c.checkRestored(ctx, t, p, "" /* newCluster */)
 			return newCluster != "", err
 		}
-		o, _ := c.readOutput(ctx, p, restoreContainer, recentLogLines) // The progress line shows a failed read.
+		o, _ := c.readRecentOutput(ctx, p, restoreContainer) // The progress line shows a failed read.
 		return slices.ContainsFunc(o.entries, func(e logEntry) bool { return strings.Contains(e.Msg, readyToRestore) }), nil
 	}})
 }
 
 // completeRestore restarts all pods that lack the task, and finishes. newCluster is "" unless a pod has already restored.
 func (c *cluster) completeRestore(ctx context.Context, t task, b *backupJob, newCluster string) error {
-	err := c.follow(ctx, stage{task: t, pods: c.pods, isDone: func(p *core.Pod) (bool, error) {
+	err := c.follow(ctx, stage{task: t, pods: c.pods, offersLostVolumes: newCluster == "", isDone: func(p *core.Pod) (bool, error) {
 		id, err := c.checkRestored(ctx, t, p, newCluster)
 		newCluster = cmp.Or(id, newCluster)
 		return id != "", err
@@ -106,7 +106,7 @@ func (c *cluster) enableAuth(ctx context.Context) error {
 		c.user.warn("Check that authentication is enabled. This command cannot, because %v.", err)
 		return nil
 	}
-	o, err := c.runInPod(ctx, c.pods[0].Name, withSetting("timeout", "2m"), "auth", "enable")
+	o, err := c.runInPod(ctx, c.pods[0].Name, podCommand{args: []string{"auth", "enable"}, adjust: withSetting("timeout", "2m")})
 	if err = cmp.Or(err, o.err()); err != nil {
 		return withHints("the snapshot is restored, but root's password or authentication could not be checked\n\n"+err.Error(),
 			"if the snapshot has an older root password, put that password in root's Secret", "fix the cause, and run the command again")

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // restoreAdditions returns a container that runs etcdinit init with the request, and can read the backups as the
@@ -71,27 +69,4 @@ func haveSameSource(a, b *core.Volume) bool {
 		return a.PersistentVolumeClaim.ClaimName == b.PersistentVolumeClaim.ClaimName
 	}
 	return reflect.DeepEqual(a.VolumeSource, b.VolumeSource)
-}
-
-// checkSharedClaims fails if not all members can mount an added PVC at the same time.
-func (c *cluster) checkSharedClaims(ctx context.Context, volumes []core.Volume) error {
-	nodes := map[string]bool{}
-	for _, p := range filter(c.pods, func(p *core.Pod) bool { return p.Spec.NodeName != "" }) {
-		nodes[p.Spec.NodeName] = true
-	}
-	for _, v := range filter(volumes, func(v core.Volume) bool { return v.PersistentVolumeClaim != nil }) {
-		claim, err := c.client.CoreV1().PersistentVolumeClaims(c.set.Namespace).Get(ctx, v.PersistentVolumeClaim.ClaimName, meta.GetOptions{})
-		if err != nil {
-			return err
-		}
-		modes := slices.Concat(claim.Spec.AccessModes, claim.Status.AccessModes)
-		fitsAnyNodes := slices.Contains(modes, core.ReadWriteMany) || slices.Contains(modes, core.ReadOnlyMany)
-		fitsOneNode := slices.Contains(modes, core.ReadWriteOnce)
-		if len(c.pods) == 1 || fitsAnyNodes || fitsOneNode && len(nodes) <= 1 {
-			continue
-		}
-		return withHints("the members cannot all mount the PVC "+claim.Name+", because it is not ReadWriteMany. Nothing was changed",
-			"move the backups to a ReadWriteMany PVC or to S3, and update the CronJob")
-	}
-	return nil
 }

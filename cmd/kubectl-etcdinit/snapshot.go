@@ -28,7 +28,7 @@ type snapshotFile struct {
 type listing struct{ Snapshots, OtherFiles []snapshotFile }
 
 func (c *cluster) findBackupJob(ctx context.Context) (*backupJob, error) {
-	j, err := c.findJob(ctx, "-backup", "snapshot", "save")
+	j, err := c.findJob(ctx, "backup", "snapshot", "save")
 	if err != nil {
 		return nil, err
 	}

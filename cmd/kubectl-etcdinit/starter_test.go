@@ -67,7 +67,7 @@ func TestRestoreAdditions(t *testing.T) {
 	container := &added.containers[0]
 
 	assert.Equal(t, want, taskOf(&core.PodSpec{InitContainers: added.containers}))
-	assert.Equal(t, spec.InitContainers[0].SecurityContext, container.SecurityContext, "the job runs as root")
+	assert.Equal(t, spec.InitContainers[0].SecurityContext, container.SecurityContext, "the job is privileged")
 	assert.Subset(t, variables(container), []string{
 		"ETCDINIT_RESTORE_IN_PLACE_SNAPSHOT=/backup/$$(A).db", "ETCDINIT_RESTORE_ALLOW_EMPTY=false", "AWS_SECRET_ACCESS_KEY=hunter2",
 		"ETCDINIT_AGE_IDENTITY_FILE=/key/key.txt",

@@ -41,7 +41,14 @@ func (s *survey) newest() surveyedDisk {
 	return surveyedDisk{}
 }
 
-// verdict returns what a recovery can lose, followed by any warnings.
+// lacksData reports whether the survey shows that the member with this name has no usable data.
+func (s *survey) lacksData(name string) bool {
+	return slices.ContainsFunc(s.Members, func(d surveyedDisk) bool {
+		return d.Name == name && d.Unknown == "" && (d.ClusterID == "" || d.Damaged)
+	})
+}
+
+// verdict returns what a recovery can lose, followed by any warnings. If none is needed, it leaves out the advice for hosts.
 func (s *survey) verdict() []string {
 	if s.Newest == "" {
 		return []string{"there is no single cluster to continue from"}
@@ -51,9 +58,6 @@ func (s *survey) verdict() []string {
 		lines = append(lines, "etcd cannot start on the members with damaged data: "+strings.Join(s.Damaged, ", "))
 	}
 	if s.canRestart() {
-		if s.Found < s.Voters {
-			lines = append(lines, "if the peer URLs have changed, follow the output of a node that has data")
-		}
 		return lines
 	}
 	if s.newest().Damaged {
@@ -75,11 +79,7 @@ func (s *survey) loss() string {
 		if len(s.Damaged) > 0 {
 			disks = fmt.Sprintf("%d of the cluster's %d voters have intact disks", intact, s.Voters)
 		}
-		text := disks + ", which is a quorum: nothing is lost, so just start etcd there"
-		if intact < s.Voters {
-			text += " (then replace the lost members)"
-		}
-		return text
+		return disks + ", which is a quorum: nothing is lost"
 	case s.Whole:
 		return disks + ": no acknowledged write is lost"
 	case len(s.Damaged) > 0:

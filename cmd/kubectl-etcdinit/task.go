@@ -44,6 +44,24 @@ func isTaskName(name string) bool { return strings.HasPrefix(name, taskPrefix) }
 
 func (t task) exists() bool { return t.container != "" }
 
+func (t task) isDryRun() bool { return t.container == recoverContainer && t.oldCluster == "" }
+
+// resultContainer returns the task's container that prints the member's data directory and cluster.
+func (t task) resultContainer() string {
+	if t.container == recoverContainer {
+		return inspectContainer
+	}
+	return restoreContainer
+}
+
+// hasWritten reports whether the volume's data comes from this task.
+func (t task) hasWritten(d disk) bool {
+	if t.container == recoverContainer {
+		return d.isRecoveredFrom(t.oldCluster)
+	}
+	return t.hasRestored(memberData{Restored: d.Record.Restored})
+}
+
 // command returns the plugin's command that carries out the task.
 func (t task) command() string { return strings.TrimPrefix(t.container, taskPrefix) }
 

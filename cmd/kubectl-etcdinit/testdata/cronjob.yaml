@@ -13,7 +13,7 @@ spec:
             - {name: AWS_SECRET_ACCESS_KEY, value: hunter2}
             - {name: ETCDINIT_ENDPOINTS, value: "http://etcd-0:2379"}
             - {name: TMPDIR, value: /tmp}
-            securityContext: {runAsUser: 0}
+            securityContext: {runAsUser: 1000, privileged: true}
             volumeMounts: [{name: backup, mountPath: /backup}, {name: key, mountPath: /key}, {name: tmp, mountPath: /tmp}]
           volumes:
           - {name: backup, persistentVolumeClaim: {claimName: backup}}

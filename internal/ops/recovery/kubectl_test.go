@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdinit/etcdinit/internal/base/seedfile"
 	"github.com/etcdinit/etcdinit/internal/start/barrier"
 	"github.com/etcdinit/etcdinit/internal/start/diagnosis"
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
@@ -64,7 +65,7 @@ func everySurveyOfThree() (surveys []Survey) {
 	return surveys
 }
 
-// Released versions of the plugin rely on these two strings, although they are not JSON fields.
+// Released versions of the plugin rely on these strings, although they are not JSON fields.
 func TestKubectlPluginConstants(t *testing.T) {
 	wantConstant := func(file, name, value string) {
 		source, err := os.ReadFile(kubectlPlugin + file)
@@ -75,6 +76,7 @@ func TestKubectlPluginConstants(t *testing.T) {
 	facts := diagnosis.Facts{Plan: &seed.Plan{Restored: &seed.Content{}}, Recovery: &diagnosis.Recovery{Of: 1}}
 	assert.Contains(t, facts.ReadyInPlace(), phrase)
 	wantConstant("restore_steps.go", "readyToRestore", phrase)
+	wantConstant("cancel_outcome.go", "oldDataPrefix", seedfile.OldDataPrefix)
 
 	newData, newWAL, err := seed.RebirthDirs("/data", "/wal")
 	require.NoError(t, err)

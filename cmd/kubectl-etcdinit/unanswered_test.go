@@ -1,0 +1,275 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	dataRemains  = "The old data remains"
+	dataReplaced = "It was too late to cancel"
+	dataUnknown  = "Cannot check whether the members had already replaced their data"
+)
+
+// The members cannot be asked in any row, as with a DNS cache that has their old addresses.
+func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
+	t.Parallel()
+	waitForOnePod := func(w *world) {
+		w.change(func() { w.volumes["etcd-1"].startDelay = 24 * time.Hour })
+		w.killOnEvent(restoreOldSnapshot, "create etcd-1")
+		w.change(func() {})
+		w.onEvent("delete etcd-1", func() { w.volumes["etcd-1"].startDelay = 0 })
+	}
+	waitForOneEmptyPod := func(w *world) {
+		loseAllVolumes(w)
+		waitForOnePod(w)
+	}
+	finishing := func(setUp func(*world)) func(*world) {
+		return func(w *world) {
+			setUp(w)
+			w.onEvent("template: ", func() { w.seedAll(volume{cluster: w.newClusterID(), revision: snapshotRevision}) })
+		}
+	}
+	for name, test := range map[string]struct {
+		setUp func(*world)
+		send  func(*world) roundTripper
+		want  string
+	}{
+		"the members wait":         {setUp: waitForOnePod, want: dataRemains},
+		"they finish just in time": {setUp: finishing(waitForOnePod), want: dataReplaced},
+		"there is no quorum":       {setUp: stuckRestore, want: dataRemains},
+		"no pod has restarted": {want: dataRemains, setUp: func(w *world) {
+			w.change(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+			w.killOnEvent(restoreOldSnapshot, "template: restore")
+		}},
+		"an earlier cancel was killed": {want: dataReplaced, setUp: func(w *world) {
+			finishing(waitForOnePod)(w)
+			w.locked(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+			w.killOnEvent("cancel", "template: ")
+			w.locked(func() { w.dnsCacheExpiry = time.Time{} })
+		}},
+		"the volumes are still empty": {setUp: waitForOneEmptyPod, want: "The snapshot was not restored"},
+		"no log can be read": {setUp: finishing(waitForOnePod), want: dataUnknown, send: func(w *world) roundTripper {
+			return w.refusing("/log", http.StatusInternalServerError, "connection refused")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.locked(func() { w.dnsCacheExpiry = time.Now().Add(time.Hour) })
+				test.setUp(w)
+				var u user
+				if test.send != nil {
+					u.send = test.send(w)
+				}
+				r := w.runAs(u, "cancel --yes")
+				require.NoError(t, r.err)
+				assert.Contains(t, r.text, test.want)
+			})
+		})
+	}
+}
+
+// The snapshot at revision 119 has writes that the survivor lacks.
+func TestRecoverThatCannotCompare(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		method, path string
+		isDown       bool
+	}{
+		"the CronJobs cannot be listed":  {method: http.MethodGet, path: "/cronjobs"},
+		"the job's pod is not created":   {method: http.MethodPost, path: "/pods"},
+		"the backup location is offline": {isDown: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.loseQuorum()
+				w.change(func() { w.addSnapshot(oldCluster, 119) })
+				w.change(func() { w.backupsAreDown = test.isDown })
+				r := w.runAs(user{send: w.failOnce(test.method, test.path)}, "recover --yes")
+				assert.ErrorContains(t, r.err, "if a snapshot of cluster c1 is above revision 100")
+				assert.NotContains(t, r.text, "start the clients")
+				assert.Empty(t, w.eventsLike("save"))
+			})
+		})
+	}
+}
+
+// A restore is abandoned, and the cluster serves and is backed up for two hours.
+func TestForgottenRestoreNamesNewerSnapshot(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		assert.NotContains(t, w.fails("restore "+oldSnapshot, "no"), "newer snapshot")
+		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+		time.Sleep(2 * time.Hour)
+		var newest string
+		w.change(func() { newest = w.addSnapshot(oldCluster, 900) })
+		w.change(func() { w.addSnapshot("ff", 5000) })
+		assert.Contains(t, w.fails("restore", "no"), "run kubectl etcdinit cancel -n db, and then kubectl etcdinit restore "+newest)
+		loseAllVolumes(w)
+		assert.Contains(t, w.fails("restore", "no"), "answer no, and run kubectl etcdinit restore "+newest)
+		w.succeeds("restore --yes " + newest)
+		w.wantHealthy("c2", 900)
+	})
+}
+
+func TestReplaceOfUnreadDataOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	for name, setUp := range map[string]func(*world){
+		"it has refused": func(w *world) {
+			w.change(func() { w.checksPeers = true })
+			w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000}})
+			w.powerOff("etcd-2")
+		},
+		"etcd crashes": func(w *world) {
+			w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000, crashesEtcd: true}})
+		},
+	} {
+		for _, request := range [][2]string{{http.MethodPatch, "/etcd-2/ephemeralcontainers"}, {http.MethodGet, "/etcd-2/log"}} {
+			t.Run(name+request[1], func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					setUp(w)
+					send := w.refusing(request[1], http.StatusInternalServerError, "timeout")
+					assert.Contains(t, w.runAs(user{send: send}, "replace etcd-2 --yes").text, claimPrompt)
+					w.wantNoChange()
+				})
+			})
+		}
+	}
+}
+
+func TestConcurrentReplacementsKeepTheQuorum(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int32{3, 5} {
+		for _, gap := range []time.Duration{0, 15 * time.Millisecond, 100 * time.Millisecond, 700 * time.Millisecond, 2 * time.Second} {
+			inWorldOf(t, members, func(t *testing.T, w *world) {
+				var commands sync.WaitGroup
+				for _, pod := range w.podNames() {
+					commands.Go(func() { w.runAs(user{send: w.withLatency(20 * time.Millisecond)}, "replace --yes "+pod) })
+					time.Sleep(gap)
+				}
+				commands.Wait()
+				w.locked(func() { assert.False(t, w.hasLostQuorum, "with a gap of %s: %q", gap, w.events) })
+				w.wantHealthy(oldCluster, clusterRevision)
+				w.succeeds("replace --yes etcd-0")
+			})
+		}
+	}
+}
+
+// After kill -9, the mark remains on a healthy pod.
+func TestKilledReplace(t *testing.T) {
+	t.Parallel()
+	killAfterMark := func(w *world) {
+		var isKilled bool
+		send := func(request *http.Request) (*http.Response, error) {
+			if isKilled {
+				return nil, http.ErrAbortHandler
+			}
+			isKilled = request.Method == http.MethodPatch && strings.HasSuffix(request.URL.Path, "/pods/etcd-1")
+			return w.RoundTrip(request)
+		}
+		require.Error(w.t, w.runAs(user{send: send}, "replace etcd-1 --yes").err)
+	}
+	inWorld(t, func(t *testing.T, w *world) {
+		killAfterMark(w)
+		assert.Contains(t, w.succeeds("cancel"), "There is no unfinished")
+		text := w.fails("replace etcd-2 --yes")
+		assert.Contains(t, text, "another command is replacing etcd-1")
+		assert.NotContains(t, text, "recover")
+		w.wantNoChange()
+		time.Sleep(5 * time.Minute)
+		w.succeeds("replace etcd-2 --yes")
+	})
+	inWorld(t, func(_ *testing.T, w *world) {
+		killAfterMark(w)
+		w.change(func() { w.deletePod(w.pods["etcd-1"]) })
+		w.wantHealthy(oldCluster, clusterRevision)
+	})
+}
+
+// Another replace would count the pod, because its mark is gone.
+func TestReplaceStopsIfItsMarkIsLost(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		send := func(request *http.Request) (*http.Response, error) {
+			w.locked(func() { w.pods["etcd-1"].Annotations = nil })
+			return w.RoundTrip(request)
+		}
+		assert.ErrorContains(t, w.runAs(user{send: send}, "replace etcd-1 --yes").err, "etcd-1 has restarted during the check")
+		w.wantNoChange()
+	})
+}
+
+func TestReplaceBesideRestartingMember(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, revision: clusterRevision, startDelay: time.Minute}})
+		text := w.fails("replace etcd-2 --yes")
+		assert.Contains(t, text, "etcd-1 is restarting, so wait")
+		assert.NotContains(t, text, "recover")
+	})
+}
+
+func TestProceduresWithQuotaForOneJob(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		require.NoError(t, w.runAs(user{send: w.withQuotaForOneJob()}, restoreOldSnapshot).err)
+		assert.Equal(t, []string{"save c1", "save c2"}, w.eventsLike("save"))
+		w.wantHealthy("c2", snapshotRevision)
+
+		full := w.refusing("/pods", http.StatusForbidden, "exceeded quota: q")
+		send := func(request *http.Request) (*http.Response, error) {
+			if request.Method == http.MethodPost {
+				return full(request)
+			}
+			return w.RoundTrip(request)
+		}
+		r := w.runAs(user{send: send}, "snapshot save")
+		assert.ErrorContains(t, r.err, "exceeded quota")
+		assert.False(t, r.wasInterrupted)
+	})
+}
+
+func TestHintsKeepTheirTarget(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		assert.Contains(t, w.succeeds("status --server https://me:hunter2@other:6443"), "restore -n db --server https://other:6443")
+		assert.Contains(t, w.succeeds("status --cluster fake"), "restore -n db --cluster fake")
+		assert.Contains(t, w.fails("defrag"), "hint: add one; with the chart, set defrag.enabled=true")
+		w.change(func() { w.cronJobs[0].Name = "hourly" })
+		assert.Contains(t, w.fails("restore other.db --cronjob hourly"), "kubectl etcdinit snapshot list --cronjob hourly -n db")
+		w.loseQuorum()
+		assert.Contains(t, w.runAs(user{killAfterWrites: 1}, "recover --cronjob hourly").text, "kubectl etcdinit cancel -n db")
+	})
+}
+
+func TestVersion(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		assert.Equal(t, "kubectl etcdinit version "+version+"\n", w.succeeds("--version"))
+	})
+}
+
+func TestProgressLines(t *testing.T) {
+	t.Parallel()
+	const wait = "waiting: the replacement of a lost disk to be safe"
+	for want, entry := range map[string]object{
+		wait:                        {"level": "info", "msg": wait, "seen": "no answer", "waited": "10s"},
+		wait + ": healthy for 4m":   {"level": "info", "msg": wait, "seen": "healthy for 4m; hint: restart etcd", "waited": "51s"},
+		"waiting: ready to restore": {"level": "info", "msg": "waiting: ready to restore: restart the other members"},
+		"in progress":               {"level": "info", "msg": "if this disk is lost: stop (42)"},
+		"the certificate expires":   {"level": "warn", "msg": "the certificate expires"},
+	} {
+		assert.Equal(t, want, parseOutput(logLine(entry)).lastMessage())
+		inConsoleFormat := fmt.Sprintf("2027-01-04T00:00:00Z\t%s\t%s\t%s", entry["level"], entry["msg"], logLine(entry))
+		assert.Equal(t, want, parseOutput(inConsoleFormat).lastMessage())
+	}
+	assert.Equal(t, "in progress", parseOutput("etcdinit: interrupted (terminated) while waiting\n").lastMessage())
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Each wait meets a pod in each state. It must end, or say what the operator can do, and must never delete a volume by itself.
+func TestEveryWaitInEveryState(t *testing.T) {
+	t.Parallel()
+	restart := func(w *world, pod string) {
+		if p := w.pods[pod]; p != nil {
+			w.deletePod(p)
+		}
+	}
+	failWith := func(status int32) func(*world, string) {
+		return func(w *world, pod string) {
+			w.volumes[pod].failsWith = status
+			restart(w, pod)
+		}
+	}
+	states := map[string]struct {
+		enter func(w *world, pod string)
+		// advice is what a wait that goes on must print. It is "" if every wait must end.
+		advice string
+	}{
+		"restarting": {enter: restart},
+		"refused":    {enter: failWith(44)},
+		"failing":    {enter: failWith(31)},
+		"killed":     {enter: failWith(137)},
+		"crashing": {enter: func(w *world, pod string) {
+			w.volumes[pod].crashesEtcd, w.newMembersCrash = true, true
+		}},
+		"unreachable": {enter: (*world).stopNode, advice: "--force"},
+		"unschedulable": {advice: "which is alive, but cordoned", enter: func(w *world, pod string) {
+			w.volumes[pod].hasNoNode = true
+			restart(w, pod)
+		}},
+		"stuck terminating": {advice: "--force", enter: func(w *world, pod string) {
+			w.pods[pod].Finalizers = []string{"example.org/other"}
+			restart(w, pod)
+		}},
+		"missing": {advice: "kubectl describe statefulset etcd", enter: func(w *world, pod string) {
+			w.rejectedPod = pod
+			restart(w, pod)
+		}},
+		"waiting": {advice: "kubectl describe pod", enter: func(w *world, pod string) {
+			w.volumes[pod].startDelay = 24 * time.Hour
+			restart(w, pod)
+		}},
+	}
+	for _, wait := range []struct {
+		name, line string
+		setUp      func(*world)
+		// pod enters the state at the event.
+		pod, event string
+	}{
+		{name: "the last pod's check", line: restoreOldSnapshot, setUp: keepHealthy, pod: "etcd-2", event: "template: restore"},
+		{name: "the restore", line: restoreOldSnapshot, setUp: keepHealthy, pod: "etcd-1", event: "delete etcd-0"},
+		{name: "the new cluster", line: restoreOldSnapshot, setUp: keepHealthy, pod: "etcd-1", event: "new cluster"},
+		{name: "minReadySeconds", line: restoreOldSnapshot, setUp: keepHealthy, pod: "etcd-1", event: "save c2"},
+		{name: "the dry run", line: "recover --yes", setUp: (*world).loseQuorum, pod: "etcd-0", event: "template: recover"},
+		{name: "the survivor", line: "cancel --yes", setUp: stuckRestore, pod: "etcd-0", event: "template: "},
+		{name: "the new member", line: "replace --yes etcd-1", setUp: keepHealthy, pod: "etcd-1", event: "create etcd-1"},
+		{name: "the learner", line: "replace --yes etcd-1", setUp: keepHealthy, pod: "etcd-1", event: "etcd-1 joins"},
+	} {
+		for name, state := range states {
+			t.Run(wait.name+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				inWorld(t, func(t *testing.T, w *world) {
+					wait.setUp(w)
+					w.onEvent(wait.event, func() {
+						if name == "unreachable" {
+							w.pods[wait.pod].Spec.NodeName = w.nodeOf(wait.pod)
+						}
+						state.enter(w, wait.pod)
+					})
+					r := w.run(wait.line)
+					require.NotEmpty(t, w.eventsLike(wait.event))
+					switch {
+					case r.wasInterrupted:
+						require.NotEmpty(t, state.advice, "the wait must end")
+						assert.Contains(t, r.text, state.advice)
+					case name == "restarting":
+						assert.NoError(t, r.err)
+					case r.err != nil:
+						assert.Contains(t, r.err.Error(), "\nhint: ")
+					}
+					assert.Empty(t, w.eventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
+					assert.Equal(t, strings.HasPrefix(wait.line, "replace"), len(w.eventsLike("delete PVC")) > 0)
+				})
+			})
+		}
+	}
+}
