@@ -1,4 +1,4 @@
-# Hourly snapshots of a cluster in your own StatefulSet. Before you apply this file, set runAsUser and the endpoints.
+# Hourly snapshots of a cluster in your own StatefulSet. Before you apply this file, set the image, runAsUser and the endpoints.
 # See "Back up your own StatefulSet" in docs/operations-kubernetes.md.
 apiVersion: batch/v1
 kind: CronJob
