@@ -19,8 +19,8 @@ func testOwnLife(t *testing.T) {
 	running.Go(func() { t.Run("srv", lifeFromSRV) })
 	running.Go(func() { t.Run("shell", lifeWithShellAndHook) })
 	for _, s := range []shape{
-		{name: "args", domain: "etcd", checksFirst: true, goesBack: true},
-		{name: "ordered", domain: "etcd.ordered", checksFirst: true},
+		{name: "args", domain: "etcd", strategy: "OnDelete", checksFirst: true, goesBack: true},
+		{name: "ordered", domain: "etcd.ordered", strategy: "RollingUpdate", checksFirst: true},
 		{name: "mutual-tls", domain: "etcd.mutual-tls.svc.cluster.local", hasTLS: true, fillsQuota: true},
 		{name: "bare-names", domain: "etcd", grows: true},
 	} {
@@ -99,6 +99,7 @@ func lifeFromSRV(t *testing.T) {
 	})
 	wantNoInitContainers(t, ns)
 	manual.elsewhere("apply", "wait") // TestExampleManifest
+	manual.elsewhere("status")        // TestOwnStatefulSetAsRoot
 	manual.complete(t)
 }
 

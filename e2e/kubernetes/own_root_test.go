@@ -1,0 +1,97 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestOwnStatefulSetAsRoot follows docs/add-to-statefulset.md with an etcd that runs as root, and restores a snapshot in both ways.
+func TestOwnStatefulSetAsRoot(t *testing.T) {
+	ownVolumes(t)
+	firstInParallel(t, 3)
+	set := newRootSet(t, "own-root")
+	set.apply(t)
+	c := awaitOwn(t, set.ns)
+	restartOwn(t, c)
+	saveOwn(t, set.ns, strings.NewReplacer())
+	assert.Empty(t, set.manual.warnings(t, set.ns))
+
+	operator := newOperator(t, c)
+	operator.restore(t, operator.save(t))
+
+	c.restoreOwn(t, func(block string) { set.apply(t, block) })
+}
+
+// TestOwnStatefulSetAsRootAfterUpgrade follows docs/upgrading.md with a StatefulSet that has no partition, and whose
+// snapshots belong to user 65532. It then restores a snapshot, and recovers the quorum.
+func TestOwnStatefulSetAsRootAfterUpgrade(t *testing.T) {
+	const backupUser = "65532"
+	ownVolumes(t)
+	inParallel(t, 3)
+	set := newRootSet(t, "own-root-upgrade")
+	set.boot = edit(t, set.boot, ` *updateStrategy.*\n`, "")
+	set.apply(t)
+	c := awaitOwn(t, set.ns)
+	saveWith(t, set.ns, cronJobFor(t, backupUser), backupUser)
+	warnings := strings.Join(set.manual.warnings(t, set.ns), "\n")
+	assert.Contains(t, warnings, "partition")
+	assert.Contains(t, warnings, backupUser)
+
+	capability := upgradeStep(t, "as user 65532, and etcd runs as root", "add: ")
+	partition := upgradeStep(t, "without a `partition`", "rollingUpdate: ")
+	awaitMinReady(t, set.ns)
+	set.apply(t,
+		podPatch("initContainers", container("etcdinit", "securityContext: {capabilities: {"+capability+"}}\n")),
+		ownHead+"  updateStrategy: {"+partition+"}\n",
+	)
+	operator := newOperator(t, c)
+	operator.awaitAvailable(t)
+	assert.Empty(t, set.manual.warnings(t, set.ns))
+
+	operator.restore(t, operator.save(t))
+	c.recoverOwn(t)
+}
+
+// rootSet is testdata/own.yaml with the image's user, the update strategy RollingUpdate, and the data directory in a ConfigMap.
+type rootSet struct {
+	manual ownPage
+	ns     string
+	boot   string // the page's init container, for root
+}
+
+func newRootSet(t *testing.T, ns string) rootSet {
+	t.Helper()
+	unrestrictedNamespace(t, ns)
+	must(t, "kubectl -n %s create configmap settings --from-literal=ETCD_DATA_DIR=/data/etcd", ns)
+	manual := readOwnPage(t)
+	boot := edit(t, manual.boot, ` *runAsNonRoot.*\n`, "")
+	boot = edit(t, boot, `runAsUser: 1001`, "runAsUser: 0")
+	return rootSet{manual: manual, ns: ns, boot: boot}
+}
+
+// apply applies the StatefulSet with the page's steps, followed by these patches.
+func (s rootSet) apply(t *testing.T, patches ...string) {
+	t.Helper()
+	const sources = ": [{configMapRef: {name: settings}}]\n"
+	manifest := edit(t, testdata(t, "own.yaml"), ` *- --data-dir.*\n`, "")
+	manifest = edit(t, manifest, ` *securityContext: \{fsGroup.*\n`, "")
+	manifest = edit(t, manifest, `securityContext: \{runAsUser.*\n`, "envFrom"+sources)
+	copied := podPatch("initContainers", container("etcdinit", s.manual.code(t, "Set up the cluster", "envFrom")+sources))
+	steps := []string{strategyPatch("RollingUpdate"), s.manual.service, s.boot, copied}
+	applyOwnManifest(t, s.ns, manifest, append(steps, patches...)...)
+}
+
+// upgradeStep returns the inline code with this start from the row of docs/upgrading.md whose condition ends with this text.
+func upgradeStep(t *testing.T, condition, start string) string {
+	t.Helper()
+	pattern := regexp.QuoteMeta(condition) + ` \|.*` + "`(" + regexp.QuoteMeta(start) + "[^`]*)`"
+	match := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "docs/upgrading.md").text)
+	require.NotNil(t, match, "docs/upgrading.md has no %s for %q", start, condition)
+	return match[1]
+}
