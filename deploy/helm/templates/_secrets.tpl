@@ -39,18 +39,20 @@
 
 {{- /*
 "true" if an earlier revision generated the Secret, and Helm deletes it once it is not rendered: (list ROOT NAME).
-A copy has the same metadata, so the name must match too: the chart's, or that of its ConfigMap before a rename.
-A parent chart's Secret belongs to the same release, but has another chart label.
+That revision also rendered a ConfigMap and a StatefulSet with the same chart label, and the same name without "-jwt".
+A copy of the Secret has another name. A parent chart's Secret belongs to the same release, but has another chart label.
 */ -}}
 {{- define "etcd.isDisposableSecret" -}}
 {{- $root := first . -}}
 {{- if hasSuffix "-jwt" (last .) -}}
 {{- $fullname := trimSuffix "-jwt" (last .) -}}
-{{- $named := or (eq $fullname (include "etcd.fullname" $root)) (lookup "v1" "ConfigMap" $root.Release.Namespace $fullname) -}}
+{{- $sibling := lookup "v1" "ConfigMap" $root.Release.Namespace $fullname -}}
+{{- if not $sibling }}{{ $sibling = lookup "apps/v1" "StatefulSet" $root.Release.Namespace $fullname }}{{ end -}}
+{{- $chart := dig "metadata" "labels" "helm.sh/chart" "" $sibling -}}
 {{- $metadata := lookup "v1" "Secret" $root.Release.Namespace (last .) | dig "metadata" dict -}}
 {{- $ofRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" $metadata) $root.Release.Name -}}
-{{- $ofChart := regexMatch (printf "^%s-[0-9]" $root.Chart.Name) (dig "labels" "helm.sh/chart" "" $metadata) -}}
+{{- $ofChart := and (regexMatch (printf "^%s-[0-9]" $root.Chart.Name) $chart) (eq $chart (dig "labels" "helm.sh/chart" "" $metadata)) -}}
 {{- $kept := eq (dig "annotations" "helm.sh/resource-policy" "" $metadata) "keep" -}}
-{{- if and $named $ofRelease $ofChart (not $kept) }}true{{ end -}}
+{{- if and $ofRelease $ofChart (not $kept) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
