@@ -1,9 +1,14 @@
 package deploy
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // templatedValues has a template in each value that Bitnami's chart renders.
@@ -106,4 +111,16 @@ spec: {type: LoadBalancer, loadBalancerClass: example.org/lb}`)["Service etcd/et
 
 		assert.Equal(t, tt.want, at(all["Service etcd/etcd"], "spec/loadBalancerClass"), name)
 	}
+}
+
+// Bitnami saves its snapshots in the root of the PVC, where the chart does not look.
+func TestChartPageNamesDirectoryForBitnamiSnapshots(t *testing.T) {
+	t.Parallel()
+	page := pagetest.Read(t, "helm/BITNAMI.md")
+	directory := regexp.MustCompile("copy it into the subdirectory `(.+?)`").FindStringSubmatch(page.Text)
+	require.NotNil(t, directory)
+	withName := strings.NewReplacer("NAME", "etcd").Replace
+	values := valuesFile(t, parse(t, withName(page.Block("backup-values"))))
+	all := mustUpgrade(t, bitnami(t, false /* old */), "helm", "--set", takeover, "-f", values)
+	assert.Equal(t, withName("NAME-snapshotter/"+directory[1]), at(all["ConfigMap etcd/etcd"], "data/backup-directory"))
 }
