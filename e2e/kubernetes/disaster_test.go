@@ -168,12 +168,19 @@ func TestDisastersWithUnusableVolumes(t *testing.T) {
 	o.damageLogs(t, 0)
 	o.awaitNoQuorum(t, 3)
 	o.refuses(t, o.replaceCommand(t, 2))
-	assert.Contains(t, startInTerminal(t, o.script(t, "recover")).exits(t, 1), "replace "+o.podName(0))
+	term := startInTerminal(t, o.script(t, "recover"))
+	if _, asks := term.awaitPrompt(t); asks { // It may ask about the lost volume before the damaged one has failed.
+		term.answer(t, claimPrompt, "no")
+	}
+	assert.Contains(t, term.exits(t, 1), "replace "+o.podName(0))
 	o.refuses(t, o.replaceCommand(t, 1)) // This is the only usable data.
 	o.emptyVolume(t, 0)
-	term := startInTerminal(t, o.script(t, "recover"))
+	volumes := claims(t, o.ns)
+	term = startInTerminal(t, o.script(t, "recover"))
+	assert.Contains(t, term.answer(t, claimPrompt, "no"), "delete the PVC data-"+o.podName(2))
 	term.expect(t, "replace "+o.podName(2))
 	term.interrupt(t)
+	require.Equal(t, volumes, claims(t, o.ns))
 	o.emptyVolume(t, 2)
 	term = startInTerminal(t, o.script(t, "recover"))
 	o.confirm(t, term)

@@ -84,7 +84,10 @@ func TestRecoverInterrupted(t *testing.T) {
 	spec := o.spec(t)
 	o.loseVolumes(t, 0, 2)
 	o.awaitNoQuorum(t, 3)
-	assert.Contains(t, o.status(t), "recover")
+	// Until the empty pods have refused to start, status takes them for restarting.
+	refused(t, o.ns, "etcd-0", 42, 5*time.Minute)
+	refused(t, o.ns, "etcd-2", 42, 5*time.Minute)
+	assert.Contains(t, o.status(t), "etcdinit recover")
 
 	t.Log("Without quorum and without a procedure, no volume may be deleted.")
 	for n := range 2 {

@@ -121,6 +121,18 @@ func (term *terminal) expect(t *testing.T, text string) string {
 	return before
 }
 
+// awaitPrompt waits until the command asks for a confirmation, and returns the output that expect has not returned yet.
+// If the command exits instead, asks is false.
+func (term *terminal) awaitPrompt(t *testing.T) (question string, asks bool) {
+	t.Helper()
+	term.await(t, "it asks or exits", func() bool {
+		question = term.output(t)[term.consumed:]
+		asks = strings.HasSuffix(question, " to continue: ")
+		return asks || term.hasExited()
+	})
+	return question, asks
+}
+
 func (term *terminal) press(t *testing.T, keys string) {
 	t.Helper()
 	_, err := term.keyboard.WriteString(keys)
