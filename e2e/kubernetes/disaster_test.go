@@ -15,12 +15,13 @@ import (
 )
 
 // installWithBackupClaim installs the chart as the release prod, so that no name is the manual's. It has a backup
-// claim, and otherwise the defaults for backups.
-func installWithBackupClaim(t *testing.T, ns string, size int) *operator {
+// claim, and otherwise the defaults for backups. Each of the values has the form NAME=VALUE.
+func installWithBackupClaim(t *testing.T, ns string, size int, values ...string) *operator {
 	t.Helper()
 	namespace(t, ns)
 	sharedClaim(t, ns, "backups")
-	helm(t, ns, fmt.Sprintf("install prod deploy/helm --set backup.enabled=true,backup.existingClaim=backups,members=%d", size)+noPause)
+	values = append(values, "backup.enabled=true", "backup.existingClaim=backups", fmt.Sprint("members=", size))
+	helm(t, ns, "install prod deploy/helm --set '"+strings.Join(values, ",")+"'"+noPause)
 	allReady(t, ns, size, 5*time.Minute)
 	o := newOperator(t, connect(t, ns, "", service("prod-etcd-client", ns)))
 	o.release = "prod"
