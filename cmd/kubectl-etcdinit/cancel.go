@@ -70,24 +70,13 @@ func needsCancel(p *core.Pod) bool {
 // guardEmptyVolumes holds the pods that may be empty until restartInOrder releases them. Without the task, such a pod
 // could start a separate cluster while no member with data is running. If there is no such member, the user must agree.
 func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
-	mayBeEmpty := filter(disks, func(d disk) bool { return !d.hasData() })
-	allHaveData := len(disks) > 0 && len(mayBeEmpty) == 0 // Without replicas, no volume can be read.
-	if !allHaveData && !slices.ContainsFunc(disks, disk.isUsable) {
-		q := emptyClusterQuestion("cancel, although no volume is known to have intact data")
-		for _, d := range disks {
-			q.warnings = append(q.warnings, d.String()+".")
-		}
-		if slices.ContainsFunc(disks, disk.hasCommitted) {
-			q.warnings = append(q.warnings, "A member that has committed cannot start until the procedure is finished.")
-		}
-		q.warnings = append(q.warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
-			"or wait with manual://.")
+	if q, mustAsk := questionBeforeCancel(disks); mustAsk {
 		if err := c.confirm(ctx, q); err != nil {
 			return err
 		}
 		return c.releaseAll(ctx)
 	}
-	for _, d := range mayBeEmpty {
+	for _, d := range filter(disks, func(d disk) bool { return !d.hasData() }) {
 		if p := c.pod(d.pod); isLive(p) && needsCancel(p) {
 			if err := c.hold(ctx, p); err != nil {
 				return err
@@ -95,6 +84,24 @@ func (c *cluster) guardEmptyVolumes(ctx context.Context, disks []disk) error {
 		}
 	}
 	return nil
+}
+
+// questionBeforeCancel returns a question if a volume may be empty, and etcd is not known to be able to run on any.
+func questionBeforeCancel(disks []disk) (q question, mustAsk bool) {
+	allHaveData := len(disks) > 0 && len(filter(disks, disk.hasData)) == len(disks) // Without replicas, no volume can be read.
+	if allHaveData || slices.ContainsFunc(disks, disk.isUsable) {
+		return question{}, false
+	}
+	q = emptyClusterQuestion("cancel, although no volume is known to have intact data")
+	for _, d := range disks {
+		q.warnings = append(q.warnings, d.String()+".")
+	}
+	if slices.ContainsFunc(disks, disk.hasCommitted) {
+		q.warnings = append(q.warnings, "A member that has committed cannot start until the procedure is finished.")
+	}
+	q.warnings = append(q.warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
+		"or wait with manual://.")
+	return q, true
 }
 
 func emptyClusterQuestion(action string) question {

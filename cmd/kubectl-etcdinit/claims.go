@@ -87,3 +87,5 @@ func claimNames(claims []*core.PersistentVolumeClaim) (names []string) {
 }
 
 func isBound(claim *core.PersistentVolumeClaim) bool { return claim.Spec.VolumeName != "" }
+
+func isTerminating(claim *core.PersistentVolumeClaim) bool { return claim.DeletionTimestamp != nil }

@@ -40,10 +40,10 @@ func (w *world) serveNodes(name string) (code int, object any) {
 	}
 	add(cmp.Or(w.backupNode, "spare"), &volume{})
 	if name == "" {
-		return http.StatusOK, list
+		return http.StatusOK, &list
 	}
 	if i := slices.IndexFunc(list.Items, func(n core.Node) bool { return n.Name == name }); i >= 0 {
-		return http.StatusOK, list.Items[i]
+		return http.StatusOK, &list.Items[i]
 	}
 	return http.StatusNotFound, nil
 }
@@ -59,7 +59,7 @@ func (w *world) serveVolume(name string) (code int, object any) {
 		terms := []core.NodeSelectorTerm{{MatchExpressions: []core.NodeSelectorRequirement{onNode}}}
 		volume.Spec.NodeAffinity = &core.VolumeNodeAffinity{Required: &core.NodeSelector{NodeSelectorTerms: terms}}
 	}
-	return http.StatusOK, volume
+	return http.StatusOK, &volume
 }
 
 // stopNode does what the node controller does to the pod of a node that has died: it changes only the condition Ready.

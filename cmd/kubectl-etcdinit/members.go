@@ -40,7 +40,7 @@ func (m member) runsIn(p *core.Pod) bool {
 			return false
 		}
 		firstLabel, _, _ := strings.Cut(peer.Hostname(), ".")
-		return firstLabel == p.Name || p.Status.PodIP != "" && peer.Hostname() == p.Status.PodIP
+		return firstLabel == p.Name || peer.Hostname() == p.Status.PodIP
 	})
 }
 
@@ -74,7 +74,7 @@ func (c *cluster) askMembers(ctx context.Context, pod string) (report memberRepo
 // runningClusterID returns the ID of the cluster that runs on one of the disks, or "" if that is unknown.
 func (c *cluster) runningClusterID(ctx context.Context, disks []disk) string {
 	for _, d := range filter(disks, func(d disk) bool { return d.Kind == diskInUse }) {
-		if report, err := c.askMembers(ctx, d.pod); err == nil && report.ClusterID != "" {
+		if report, err := c.askMembers(ctx, d.pod); err == nil {
 			return report.ClusterID
 		}
 	}

@@ -85,7 +85,7 @@ func (c *cluster) checkOthers(ctx context.Context, pod string) (memberReport, er
 	}
 }
 
-// checkBeforeDeletion marks the pod, and then fails unless the others have a quorum without any marked or terminating pod.
+// checkBeforeDeletion marks the pod, and then fails unless the others keep a quorum, whatever other commands are about to delete.
 func (c *cluster) checkBeforeDeletion(ctx context.Context, pod, markKey string) error {
 	if err := c.mark(ctx, pod, markKey); err != nil {
 		return err
@@ -97,31 +97,17 @@ func (c *cluster) checkBeforeDeletion(ctx context.Context, pod, markKey string) 
 	if err := c.refresh(ctx); err != nil {
 		return err
 	}
-	now := time.Now()
-	if own := c.pod(pod); isReady(own) && markExpiry(own, markKey).Sub(now) < markMargin {
-		return withHints(pod+" has restarted during the check, or the check took too long. Nothing was changed",
-			"run the command again")
-	}
-	marked := filter(c.podsExcept(pod), func(p *core.Pod) bool { return isMarked(p, now) })
-	leaving := filter(c.pods, func(p *core.Pod) bool { return p.Name == pod || isMarked(p, now) || !isReady(p) })
-	if report.hasQuorumWithout(leaving, len(c.pods)-len(leaving)) {
-		return nil
-	}
-	if len(marked) == 0 {
-		return c.withoutQuorumError(ctx, pod, errors.New("too few of the other pods are still ready for a quorum"))
-	}
-	return withHints("another command is replacing "+marked[0].Name+", and the rest have no quorum. Nothing was changed",
-		"replace one member at a time", "if that command was killed, wait for five minutes, and run this one again")
+	return checkQuorumRemains(c.pod(pod), markKey, c.pods, report, time.Now())
 }
 
-// otherDeletionQuestion asks again if another pod's volume is gone at its next restart, as after an interrupted replace.
-// That member counts for the quorum now, but may not until this one has caught up. That is no reason to refuse, because
-// the other member cannot be replaced first if this one is down. The result is nil if there is nothing to ask.
-func (c *cluster) otherDeletionQuestion(ctx context.Context, d disk, claims []*core.PersistentVolumeClaim) (*question, error) {
+// confirmDespiteOtherDeletion asks again if another pod's volume is gone at its next restart, as after an interrupted replace.
+// That member counts for the quorum now, but may not until this one has caught up. It does not refuse, because the other
+// member cannot be replaced first if this one is down.
+func (c *cluster) confirmDespiteOtherDeletion(ctx context.Context, d disk, claims []*core.PersistentVolumeClaim, markKey string) error {
 	for _, p := range c.podsExcept(d.pod) {
 		claim, err := c.terminatingClaim(ctx, p.Name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if claim == "" {
 			continue
@@ -129,34 +115,43 @@ func (c *cluster) otherDeletionQuestion(ctx context.Context, d disk, claims []*c
 		q := lastCopyQuestion(d, claims, "")
 		q.warnings = slices.Insert(q.warnings, 0, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
 			"If "+d.pod+" is running or can be brought back, answer no, and first run "+c.commandLine("replace", p.Name)+".")
-		return &q, nil
+		if err := c.confirm(ctx, q); err != nil {
+			return err
+		}
+		return c.checkBeforeDeletion(ctx, d.pod, markKey)
 	}
-	return nil, nil
+	return nil
 }
 
-// deleteWithQuorum deletes the pod's PVCs and the pod, if the other members still have a quorum. mayBeUsable says
-// whether the volume could have helped the cluster.
-func (c *cluster) deleteWithQuorum(ctx context.Context, d disk, claims []*core.PersistentVolumeClaim, mayBeUsable bool) error {
+// deleteWithQuorum deletes the pod's PVCs and the pod, if the other members still have a quorum.
+func (c *cluster) deleteWithQuorum(ctx context.Context, d disk, plan replacement) error {
 	markKey := markPrefix + rand.String(5)
 	defer c.unmark(ctx, d.pod, markKey)
 	if err := c.checkBeforeDeletion(ctx, d.pod, markKey); err != nil {
 		return err
 	}
-	if mayBeUsable && !slices.ContainsFunc(claims, isTerminating) {
-		q, err := c.otherDeletionQuestion(ctx, d, claims)
-		if q != nil {
-			if err = c.confirm(ctx, *q); err == nil {
-				err = c.checkBeforeDeletion(ctx, d.pod, markKey)
-			}
-		}
-		if err != nil {
+	if plan.mayBeUsable {
+		if err := c.confirmDespiteOtherDeletion(ctx, d, plan.claims, markKey); err != nil {
 			return err
 		}
 	}
-	if err := c.deleteClaims(ctx, claims); err != nil {
+	if err := c.deleteClaims(ctx, plan.claims); err != nil {
 		return err
 	}
 	return c.deletePod(ctx, c.pod(d.pod))
+}
+
+// restartEmptyPod restarts a pod that has failed, if the other members still have a quorum. One that has not failed is
+// already waiting to join, and a restart would begin that wait again.
+func (c *cluster) restartEmptyPod(ctx context.Context, pod string) (hasRestarted bool, err error) {
+	if _, err := c.checkOthers(ctx, pod); err != nil {
+		return false, c.withoutQuorumError(ctx, pod, err)
+	}
+	p := c.pod(pod)
+	if failure(p) == 0 && !isHeld(p) {
+		return false, nil
+	}
+	return true, c.deletePod(ctx, p)
 }
 
 // replaceMember replaces a member while the others have a quorum. It skips the steps that an interrupted run has done.
@@ -165,48 +160,28 @@ func (c *cluster) replaceMember(ctx context.Context, pod string, report memberRe
 	if err != nil {
 		return err
 	}
-	own := report.memberIn(c.pod(pod))
-	isJoining := own.isLearner() && (d.Kind == diskInUse || d.Kind == diskValid && d.MemberID == own.ID)
-	hasOtherCluster := d.ClusterID != "" && d.ClusterID != report.ClusterID || own.Standing == "another cluster" ||
-		d.isUnread() && failure(c.pod(pod)) == statusForeign
-	q := question{action: "join " + pod + " to cluster " + report.ClusterID + " as a new member", loss: "nothing"}
-	switch {
-	case c.isAlreadyEmpty(d, claims), isJoining && !slices.ContainsFunc(claims, isTerminating):
-		claims = nil
-	case hasOtherCluster:
-		q = lastCopyQuestion(d, claims, ", and "+q.action)
-		q.warnings = append(q.warnings, pod+" has another cluster's data. Check that the other members run the cluster that you want to keep.")
-	case d.hadFailedRequest:
-		q = lastCopyQuestion(d, claims, ", and "+q.action)
-		q.warnings = append(q.warnings, "It could have another cluster's data. To check that, answer no, and run the command again.")
-	default:
-		q.action = "delete the PVC " + strings.Join(claimNames(claims), ", ") + ", and " + q.action
-		q.loss = "the data in that PVC; the other members have a quorum, so they have all writes that their cluster has acknowledged"
-		q.warnings = []string{d.String() + "."}
+	plan := planReplacement(&replaceFacts{pod: c.pod(pod), disk: d, claims: claims, report: report})
+	deletesVolume := len(plan.claims) > 0
+	if deletesVolume && isUnschedulable(c.pod(pod)) {
+		plan.question.warnings = append(plan.question.warnings, c.locateVolumes(ctx, claims).text)
 	}
-	if len(claims) > 0 && isUnschedulable(c.pod(pod)) {
-		q.warnings = append(q.warnings, c.locateVolumes(ctx, claims).text)
-	}
-	if err := c.confirm(ctx, q); err != nil {
+	if err := c.confirm(ctx, plan.question); err != nil {
 		return err
 	}
-	mustRestart := len(claims) > 0
-	if mustRestart {
-		err = c.deleteWithQuorum(ctx, d, claims, (d.isIntact() || d.isUnread()) && !hasOtherCluster)
-	} else if _, err = c.checkOthers(ctx, pod); err != nil {
-		err = c.withoutQuorumError(ctx, pod, err)
-	} else if mustRestart = failure(c.pod(pod)) != 0 || isHeld(c.pod(pod)); mustRestart {
-		// An empty member that has not failed is already waiting to join, and a restart would begin that wait again.
-		err = c.deletePod(ctx, c.pod(pod))
+	hasRestarted := true
+	if deletesVolume {
+		err = c.deleteWithQuorum(ctx, d, plan)
+	} else {
+		hasRestarted, err = c.restartEmptyPod(ctx, pod)
 	}
 	if err != nil {
 		return err
 	}
-	old := c.pod(pod)
 	if t := c.task(); t.container == restoreContainer && t.oldCluster == report.ClusterID {
 		return c.reportEmptied(pod) // The new pod waits for the restore, and cannot join.
 	}
-	return c.join(ctx, pod, func(p *core.Pod) bool { return mustRestart && p.UID == old.UID })
+	old := c.pod(pod)
+	return c.join(ctx, pod, func(p *core.Pod) bool { return hasRestarted && p.UID == old.UID })
 }
 
 // inspectClaims returns the pod's PVCs, and what they contain.
@@ -217,14 +192,4 @@ func (c *cluster) inspectClaims(ctx context.Context, pod string) ([]*core.Persis
 	}
 	disks, err := c.inspectAll(ctx, []*core.Pod{c.pod(pod)})
 	return claims, disks[0], err
-}
-
-func isTerminating(claim *core.PersistentVolumeClaim) bool { return claim.DeletionTimestamp != nil }
-
-// isAlreadyEmpty reports whether a new PVC would be no better than the pod's present one.
-func (c *cluster) isAlreadyEmpty(d disk, claims []*core.PersistentVolumeClaim) bool {
-	if !slices.ContainsFunc(claims, isBound) {
-		return true
-	}
-	return d.isEmpty() && failure(c.pod(d.pod)) != statusWriteFailed && !slices.ContainsFunc(claims, isTerminating)
 }

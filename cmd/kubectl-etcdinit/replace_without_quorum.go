@@ -27,7 +27,7 @@ func (c *cluster) emptyVolume(ctx context.Context, pod string, callerCheck func(
 		return callerCheck()
 	}
 	claims, before, err := c.inspectClaims(ctx, pod)
-	if err != nil || c.isAlreadyEmpty(before, claims) {
+	if err != nil || isAlreadyEmpty(c.pod(pod), before, claims) {
 		return err
 	}
 	if err := check(); err != nil {
@@ -128,4 +128,12 @@ func (c *cluster) anotherPodHasUsableData(ctx context.Context, pod string) (bool
 func (c *cluster) reportEmptied(pod string) error {
 	c.user.say("%s has an empty volume. To continue, run %s.", pod, c.commandLine(c.task().command()))
 	return nil
+}
+
+// isAlreadyEmpty reports whether a new PVC would be no better than the pod's present one.
+func isAlreadyEmpty(p *core.Pod, d disk, claims []*core.PersistentVolumeClaim) bool {
+	if !slices.ContainsFunc(claims, isBound) {
+		return true
+	}
+	return d.isEmpty() && failure(p) != statusWriteFailed && !slices.ContainsFunc(claims, isTerminating)
 }

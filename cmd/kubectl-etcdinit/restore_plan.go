@@ -85,7 +85,7 @@ func (f *restoreFacts) check() error {
 		return withHints(committed.String()+", and the other members are serving\n\n"+
 			"Finishing it would discard their latest writes. Nothing was changed.", "run "+replace)
 	}
-	if committed.commit != nil && !committed.commit.isRecovery() {
+	if committed.commit != nil {
 		if earlier, isListed := f.files.find(path.Base(committed.commit.Source)); isListed && earlier != f.snapshot {
 			return withHints(committed.pod+" has committed to restoring another snapshot, "+earlier.Name+". Nothing was changed",
 				"if the cluster has had no quorum since then, finish that restore first: "+f.commandLine("restore", earlier.Name),

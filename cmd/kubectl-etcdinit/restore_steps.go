@@ -64,7 +64,7 @@ func (c *cluster) checkRestored(ctx context.Context, t task, p *core.Pod, newClu
 	if !found {
 		return "", err
 	}
-	if t.hasRestored(result) || newCluster != "" && result.ClusterID == newCluster {
+	if t.hasRestored(result) || result.ClusterID == newCluster {
 		return result.ClusterID, nil
 	}
 	evidence := append([]string{"Its data belongs to cluster " + result.ClusterID + "."}, o.warnings()...)
@@ -86,10 +86,10 @@ func (c *cluster) restoredCluster(ctx context.Context, t task) (string, error) {
 		return "", nil
 	}
 	var firstErr error
-	for _, p := range filter(c.pods, func(p *core.Pod) bool { return taskOf(&p.Spec).container == restoreContainer }) {
+	for _, p := range c.pods {
 		var result memberData
-		_, found, err := c.readResult(ctx, p, restoreContainer, &result)
-		if found && t.hasRestored(result) {
+		_, _, err := c.readResult(ctx, p, restoreContainer, &result)
+		if t.hasRestored(result) {
 			return result.ClusterID, nil
 		}
 		firstErr = cmp.Or(firstErr, err)

@@ -72,6 +72,10 @@ func TestRestoreAdditions(t *testing.T) {
 		"ETCDINIT_RESTORE_IN_PLACE_SNAPSHOT=/backup/$$(A).db", "ETCDINIT_RESTORE_ALLOW_EMPTY=false", "AWS_SECRET_ACCESS_KEY=hunter2",
 		"ETCDINIT_AGE_IDENTITY_FILE=/key/key.txt",
 	})
+	toEmptyVolumes := c.restoreAdditions(task{container: restoreContainer, snapshot: "/a.db"}, b).containers
+	assert.Subset(t, variables(&toEmptyVolumes[0]), []string{
+		"ETCDINIT_RESTORE_IN_PLACE_SNAPSHOT=", "ETCDINIT_RESTORE_SHA256=", "ETCDINIT_TIMEOUT=0",
+	}, "the member's own values must not apply")
 	assert.Nil(t, findVariable(container, "ETCDINIT_ENDPOINTS"))
 	assert.Nil(t, findVariable(container, "TMPDIR"))
 	assert.Equal(t, []core.VolumeMount{

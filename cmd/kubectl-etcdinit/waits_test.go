@@ -79,7 +79,7 @@ func TestEveryWaitInEveryState(t *testing.T) {
 						}
 						state.enter(w, wait.pod)
 					})
-					r := w.run(wait.line)
+					r := w.runAs(user{patience: 5 * time.Minute}, wait.line)
 					require.NotEmpty(t, w.eventsLike(wait.event))
 					switch {
 					case r.wasInterrupted:

@@ -1,0 +1,426 @@
+package main
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func TestOnlyTheMountedClaimsAreDeleted(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.locked(func() { w.claims["logs-etcd-1"] = w.claims["data-etcd-1"].DeepCopy() })
+		w.succeeds("replace pod/etcd-1 --yes")
+		assert.Equal(t, []string{"delete PVC data-etcd-1"}, w.eventsLike("delete PVC"))
+	})
+}
+
+func TestReplaceLeavesLaterClaimAlone(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		otherUser := func() { w.succeeds("replace etcd-1 --yes") }
+		require.NoError(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: otherUser}, "replace etcd-1").err)
+		assert.Len(t, w.eventsLike("delete PVC"), 1)
+	})
+}
+
+func TestReplaceAfterClaimIsGone(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {}})
+		w.locked(func() { delete(w.claims, "data-etcd-1") })
+		assert.Regexp(t, `lost +nothing`, w.succeeds("replace etcd-1 --yes"))
+		assert.Equal(t, []string{"delete etcd-1"}, w.eventsLike("delete"), "the kubelet may not retry for five minutes")
+	})
+}
+
+func TestReplaceDoesNotRestartWaitingMember(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, isLearner: true}})
+		w.succeeds("replace etcd-1 --yes")
+		w.wantNoChange()
+
+		w.setVolumes(map[string]volume{"etcd-1": {}})
+		loseMember := func() { w.setVolumes(map[string]volume{"etcd-0": {}}) }
+		assert.ErrorContains(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: loseMember}, "replace etcd-1").err, "no other pod is ready")
+		w.wantNoChange()
+	})
+}
+
+func TestReplaceReleasesHeldPod(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(_ *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {hasNoNode: true}})
+		w.change(func() {
+			w.pods["etcd-1"].Finalizers, w.claims["data-etcd-1"].Spec.VolumeName = []string{holdFinalizer}, ""
+			w.deletePod(w.pods["etcd-1"])
+			w.volumes["etcd-1"].hasNoNode = false
+		})
+		w.succeeds("replace etcd-1 --yes")
+	})
+}
+
+func TestReplaceOutlastsDNSCache(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.locked(func() { w.dnsCacheExpiry = time.Now().Add(30 * time.Second) })
+		w.succeeds("replace etcd-1 --yes")
+		w.change(func() { w.dnsCacheExpiry = time.Now().Add(time.Hour) })
+		assert.Contains(t, w.fails("replace etcd-1 --yes"), "cannot ask the members from etcd-0: no answer in time")
+		w.wantNoChange()
+	})
+}
+
+func TestReplaceDuringRestore(t *testing.T) {
+	t.Parallel()
+	t.Run("the old cluster serves", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+			w.change(func() {})
+			assert.Contains(t, w.succeeds("replace etcd-2 --yes"), "etcd-2 has an empty volume. To continue, run kubectl etcdinit restore")
+			w.succeeds("restore --yes")
+			w.wantHealthy("c2", snapshotRevision)
+		})
+	})
+	t.Run("the new cluster serves", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.killOnEvent(restoreOldSnapshot, "new cluster")
+			w.change(func() {})
+			assert.Contains(t, w.succeeds("replace etcd-2 --yes"), "still has an unfinished restore")
+			assert.Contains(t, w.fails("restore --yes etcd-1-c1-r100.db"), "an unfinished restore of another snapshot")
+			assert.Contains(t, w.succeeds("restore --yes"), "Restored "+oldSnapshot+" as the new cluster c2.")
+			w.wantHealthy("c2", snapshotRevision)
+		})
+	})
+}
+
+// A request fails at each point in turn. The command must then not report success unless it has done its work, and
+// a second run must finish it without losing anything else.
+func TestEachRequestFails(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		setUp         func(*world)
+		line, cluster string
+		revision      int64
+	}{
+		{setUp: keepHealthy, line: "replace --yes etcd-1", cluster: oldCluster, revision: clusterRevision},
+		{setUp: keepHealthy, line: restoreOldSnapshot, cluster: "c2", revision: snapshotRevision},
+		{setUp: (*world).loseQuorum, line: "recover --yes", cluster: "c2", revision: clusterRevision},
+	} {
+		t.Run(test.line, func(t *testing.T) {
+			t.Parallel()
+			hasFailed := true
+			for n := 1; hasFailed; n++ {
+				inWorld(t, func(t *testing.T, w *world) {
+					test.setUp(w)
+					send, count := w.failNth(n)
+					r := w.runAs(user{send: send}, test.line)
+					hasFailed = count() >= n
+					assert.False(t, r.wasInterrupted)
+					if hasRemovedTask := len(w.eventsLike("template: ")) > len(w.eventsLike("template: re")); r.err != nil && !hasRemovedTask {
+						w.succeeds(test.line)
+					}
+					w.wantHealthy(test.cluster, test.revision)
+					assert.Empty(t, w.eventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
+				})
+			}
+		})
+	}
+}
+
+// The members may have replaced their data, and clients may have written to the new cluster.
+func TestUnreadableResultStopsRepeatedCommand(t *testing.T) {
+	t.Parallel()
+	for line, setUp := range map[string]func(*world){restoreOldSnapshot: keepHealthy, "recover --yes": (*world).loseQuorum} {
+		inWorld(t, func(t *testing.T, w *world) {
+			setUp(w)
+			w.killOnEvent(line, "new cluster")
+			w.change(func() {})
+			withoutKubelet := w.refusing("/log", http.StatusInternalServerError, "connection refused")
+			assert.ErrorContains(t, w.runAs(user{send: withoutKubelet}, line).err, "cannot read the result of etcd-0")
+			w.wantNoChange()
+		})
+	}
+}
+
+// The user has confirmed a recovery, which then timed out because etcd-2 had no node.
+func TestConfirmedRecoveryIsRepeated(t *testing.T) {
+	t.Parallel()
+	timeOut := func(w *world) {
+		w.loseQuorum()
+		cordon := func() { w.locked(func() { w.volumes["etcd-2"].hasNoNode, w.fatalEvent = true, "create etcd-2" }) }
+		w.runAs(user{answers: []string{"yes"}, beforeAnswer: cordon}, "recover")
+		time.Sleep(4 * time.Minute)
+	}
+	t.Run("a volume is still unread, and may have committed", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			timeOut(w)
+			w.onEvent("delete etcd-0", func() { w.volumes["etcd-2"].hasNoNode = false })
+			assert.NotContains(t, w.succeeds("recover"), "dry run")
+			w.wantHealthy("c2", clusterRevision)
+		})
+	})
+	t.Run("no member has committed, so the user is asked again", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			timeOut(w)
+			w.change(func() { w.volumes["etcd-2"].hasNoNode, w.answersWithoutQuorum = false, true })
+			time.Sleep(4 * time.Minute)
+			assert.Contains(t, w.fails("recover", "no"), "Restarting all pods for a dry run")
+			assert.Empty(t, w.eventsLike("new cluster"))
+		})
+	})
+	t.Run("the volume is lost after all", func(t *testing.T) {
+		inWorld(t, func(_ *testing.T, w *world) {
+			timeOut(w)
+			w.change(func() { w.volumes["etcd-2"].isNodeDown = true })
+			w.succeeds("recover", "data-etcd-2", "yes")
+			w.wantHealthy("c2", clusterRevision)
+		})
+	})
+}
+
+func TestRecoverRefusesTwoClusters(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {cluster: "ff", revision: 5000}, "etcd-2": {}})
+		assert.Contains(t, w.fails("recover --yes"), "there is no single cluster to continue from")
+		assert.Empty(t, w.eventsLike("new cluster"))
+		w.succeeds("replace etcd-1", "data-etcd-1")
+		w.succeeds("recover --yes")
+		w.wantHealthy("c2", clusterRevision)
+	})
+}
+
+func TestRecoverChecksItsCronJobFirst(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		assert.Contains(t, w.fails("recover --yes --cronjob typo"), "no CronJob was found with the name typo")
+		w.wantNoChange()
+	})
+}
+
+func TestRecoverAcceptsSnapshotOfTheSameRevision(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.change(func() { w.addSnapshot(oldCluster, clusterRevision) })
+		assert.Contains(t, w.succeeds("recover --yes"), "the highest has revision 100")
+		assert.Contains(t, w.succeeds("recover --yes"), "The quorum was just recovered, as the new cluster c2, so nothing was changed")
+	})
+}
+
+func TestRecoverSaysWhyItHasNothingToCompare(t *testing.T) {
+	t.Parallel()
+	for want, otherFiles := range map[string][]snapshotFile{
+		"There is no snapshot of the old cluster": nil, "do not show their revisions": {{Name: "copy.db"}},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.loseQuorum()
+			w.locked(func() { w.snapshots, w.otherFiles = nil, otherFiles })
+			assert.Contains(t, w.succeeds("recover --yes"), want)
+		})
+	}
+}
+
+func TestRestoreThatHasJustFinishedIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeeds(restoreOldSnapshot)
+		assert.Empty(t, w.eventsLike("patch"), "no pod was held")
+		_, revision := w.write()
+		assert.Contains(t, w.succeeds(restoreOldSnapshot), "This snapshot was just restored")
+		w.wantHealthy("c2", revision)
+	})
+}
+
+func TestRestoreRejectsBadInput(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=xyz"), "is not a cluster ID")
+		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=0"), "is not a cluster ID")
+		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=10000000000000000"), "is not a cluster ID")
+		w.locked(func() { w.snapshots = nil })
+		assert.Contains(t, w.fails("restore"), "the backup location has no snapshots")
+		w.wantNoChange()
+	})
+}
+
+func TestRestoreWarnsIfCurrentDataIsNotSaved(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.locked(func() { w.backupsAreFull = true })
+		text := w.fails(restoreOldSnapshot)
+		assert.Contains(t, text, "Warning: The current data was not saved")
+		assert.Contains(t, text, "the new cluster is running, but has no snapshot")
+		assert.NotContains(t, text, "Check your keys, and start the clients")
+		w.wantHealthy("c2", snapshotRevision)
+	})
+}
+
+func TestRequestBeginsAfterTheAnswer(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		slowUser := user{answers: []string{"yes"}, beforeAnswer: func() { time.Sleep(61 * time.Minute) }, patience: 2 * time.Hour}
+		require.NoError(t, w.runAs(slowUser, "restore "+oldSnapshot).err)
+	})
+}
+
+// Kubernetes deletes all outdated pods at once that have not been ready for minReadySeconds.
+func TestTemplateChangesOnlyWhenAllPodsAreAvailable(t *testing.T) {
+	t.Parallel()
+	restartTwo := func(w *world) {
+		w.locked(func() { w.set.Spec.MinReadySeconds, w.original.MinReadySeconds = 90, 90 })
+		w.change(func() { w.deletePod(w.pods["etcd-0"]) })
+		w.change(func() { w.deletePod(w.pods["etcd-1"]) })
+	}
+	inWorld(t, func(t *testing.T, w *world) {
+		restartTwo(w)
+		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+		w.locked(func() { assert.False(t, w.hasLostQuorum) })
+	})
+	for _, line := range []string{"restore --yes", "cancel"} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.killOnEvent(restoreOldSnapshot, "new cluster")
+			w.change(func() {})
+			restartTwo(w)
+			w.succeeds(line)
+			time.Sleep(time.Minute)
+			w.locked(func() { assert.False(t, w.hasLostQuorum, line) })
+		})
+	}
+}
+
+// The restart that each command causes would complete the deletion.
+func TestTerminatingClaimCountsAsEmpty(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.change(func() {
+			for _, claim := range []string{"data-etcd-0", "data-etcd-1"} {
+				w.claims[claim].DeletionTimestamp = new(meta.Now())
+			}
+		})
+		text := w.fails("recover --yes", "data-etcd-0")
+		assert.Contains(t, text, "all volumes are empty")
+		assert.Equal(t, 1, strings.Count(text, claimPrompt), "etcd-1 has no data")
+		w.wantNoChange()
+	})
+	inWorld(t, func(t *testing.T, w *world) {
+		stuckRestore(w)
+		w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+		assert.Contains(t, w.succeeds("status"), "its PVC data-etcd-0 is deleted when the pod restarts")
+		assert.Contains(t, w.fails("cancel --yes"), "completes the deletion of its PVC data-etcd-0")
+		w.wantNoChange()
+	})
+}
+
+func TestCancelRestartsPodsWithoutRollout(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.locked(func() {
+			w.set.Spec.UpdateStrategy.Type = "OnDelete"
+			w.original.UpdateStrategy.Type = "OnDelete"
+		})
+		stuckRestore(w)
+		assert.Contains(t, w.succeeds("cancel"), "To see when the pods are ready")
+		wantSurvivorFirst(t, w)
+	})
+}
+
+func TestCancelNeedsItsPermissions(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		stuckRestore(w)
+		w.locked(func() { w.denied = []string{"delete pods"} })
+		assert.Contains(t, w.fails("cancel"), "you lack permissions")
+		w.wantNoChange()
+	})
+}
+
+func TestChangeOfTheStatefulSetIsNotOverwritten(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		upgrade := func(request *http.Request) (*http.Response, error) {
+			if request.Method == http.MethodPatch && strings.Contains(request.URL.Path, "/statefulsets/") {
+				w.locked(func() { w.set.Generation++ })
+			}
+			return w.RoundTrip(request)
+		}
+		assert.ErrorContains(t, w.runAs(user{send: upgrade}, restoreOldSnapshot).err, "cannot change the StatefulSet")
+		w.wantNoChange()
+
+		otherUser := func() { w.killOnEvent(restoreOldSnapshot, "template: restore") }
+		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: otherUser}, "restore --cluster-id=ff "+oldSnapshot)
+		assert.ErrorContains(t, r.err, "something else has changed")
+		assert.Len(t, w.eventsLike("template"), 1)
+	})
+}
+
+// A pod that is deleted before the controller has seen the task returns without it.
+func TestNoPodIsDeletedBeforeTheControllerKnowsTheTask(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": damagedVolume})
+		w.locked(func() { w.controllerIsDown = true })
+		impatient := user{patience: time.Minute, answers: []string{"data-etcd-2"}}
+		assert.Contains(t, w.runAs(impatient, restoreOldSnapshot).text, "waiting for the StatefulSet controller")
+		assert.Contains(t, w.fails("replace etcd-2", "data-etcd-2"), "not all pods have restarted")
+		assert.Empty(t, w.eventsLike("delete"))
+	})
+}
+
+func TestDamageThatOnlyAStartFinds(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, failsWith: 44}})
+		assert.Contains(t, w.fails(restoreOldSnapshot), "The data of etcd-1 is damaged: etcdinit exited with status 44")
+		w.wantNoChange()
+	})
+}
+
+func TestHungDiskIsUnread(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, hangs: true}})
+		assert.Contains(t, w.fails(restoreOldSnapshot), "may be intact: etcdinit inspect did not finish within 2m0s")
+		w.wantNoChange()
+	})
+}
+
+// With etcdinit exec, a running container may still be waiting to start etcd.
+func TestProceduresWithExec(t *testing.T) {
+	t.Parallel()
+	useExec := func(w *world) {
+		w.change(func() {
+			spec := &w.set.Spec.Template.Spec
+			own := spec.InitContainers[0]
+			own.Name, own.Args = "etcd", []string{"exec", "--", "etcd", "--data-dir=/data/etcd"}
+			own.ReadinessProbe = &core.Probe{}
+			spec.InitContainers, spec.Containers = nil, []core.Container{own}
+			w.original = *w.set.Spec.DeepCopy()
+		})
+		w.change(func() {})
+	}
+	inWorld(t, func(t *testing.T, w *world) {
+		useExec(w)
+		stuckRestore(w)
+		w.locked(func() { w.volumes["etcd-0"].startDelay, w.volumes["etcd-0"].execDelay = 0, time.Minute })
+		assert.Contains(t, w.succeeds("cancel"), dataRemains)
+		wantSurvivorFirst(t, w)
+	})
+	inWorld(t, func(_ *testing.T, w *world) {
+		useExec(w)
+		w.loseQuorum()
+		w.succeeds("recover --yes")
+		w.wantHealthy("c2", clusterRevision)
+		w.succeeds("replace etcd-1 --yes")
+	})
+}
