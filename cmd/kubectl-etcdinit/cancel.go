@@ -53,11 +53,11 @@ func (c *cluster) cancelTask(ctx context.Context, unfinished task) error {
 	}
 	c.user.say("The StatefulSet is as it was.")
 	c.warnOfRolloutUndo()
-	err = c.restartInOrder(ctx, disks)
-	c.reportFate(check.task, c.endFateCheck(ctx, check))
-	if err != nil {
-		return err
+	if err := c.restartInOrder(ctx, disks); err != nil {
+		c.reportFate(check, check.fateSoFar()) // Pods that still have the task can complete it.
+		return withHints(err.Error(), "members may stay down, or may still replace their data, until you run "+c.commandLine("cancel")+" again")
 	}
+	c.reportFate(check, c.endFateCheck(ctx, check))
 	c.user.say("To see when the pods are ready, run %s.", c.commandLine("status"))
 	return nil
 }
@@ -123,7 +123,7 @@ func (c *cluster) restartInOrder(ctx context.Context, disks []disk) error {
 	}
 	if !etcdRuns && slices.ContainsFunc(c.pods, isHeld) {
 		if err := c.confirm(ctx, emptyClusterQuestion("restart the pods that may be empty, although etcd runs in no other pod")); err != nil {
-			return withHints(err.Error(), "the pods that may be empty cannot restart until you run "+c.commandLine("cancel")+" again")
+			return err
 		}
 	}
 	for _, p := range filter(c.pods, needsCancel) {

@@ -62,14 +62,23 @@ func (c *cluster) beginFateCheck(ctx context.Context, unfinished task, disks []d
 	return check
 }
 
+// fateSoFar returns what is known before the pods have restarted.
+func (f fateCheck) fateSoFar() dataFate {
+	switch {
+	case f.wasReplaced:
+		return fateReplaced
+	case f.task.isDryRun():
+		return fateKept
+	}
+	return fateUnknown
+}
+
 // endFateCheck returns any fate but fateUnchanged. Only as a last resort does it need a quorum or DNS.
 func (c *cluster) endFateCheck(ctx context.Context, check fateCheck) dataFate {
 	isStillThere := func(p *core.Pod) bool { return c.pod(p.Name).UID == p.UID }
 	switch {
-	case check.wasReplaced:
-		return fateReplaced
-	case check.task.isDryRun():
-		return fateKept
+	case check.fateSoFar() != fateUnknown:
+		return check.fateSoFar()
 	case !check.task.exists(), len(check.disks) == 0, c.refresh(ctx) != nil:
 		return fateUnknown
 	case slices.ContainsFunc(check.bystanders, isStillThere):
@@ -145,7 +154,7 @@ func (c *cluster) fateOfRunningCluster(ctx context.Context, t task) dataFate {
 	return fateReplaced
 }
 
-func (c *cluster) reportFate(t task, fate dataFate) {
+func (c *cluster) reportFate(check fateCheck, fate dataFate) {
 	advice := "Before any client starts, check your keys, compare them with " + c.commandLine("snapshot", "list") + ", and run " +
 		c.commandLine("snapshot", "save") + "."
 	switch {
@@ -153,8 +162,8 @@ func (c *cluster) reportFate(t task, fate dataFate) {
 		c.user.warn("It was too late to cancel, because the members had already replaced their data. %s", advice)
 	case fate != fateKept:
 		c.user.warn("Cannot check whether the members had already replaced their data. %s", advice)
-	case t.container == restoreContainer && t.oldCluster == "":
-		c.user.say("The snapshot was not restored, and any old data remains.")
+	case !slices.ContainsFunc(check.disks, disk.hasData):
+		c.user.warn("Nothing was restored or recovered, and no volume is known to have the old data.")
 	default:
 		c.user.say("The old data remains: no member has replaced it.")
 	}

@@ -88,7 +88,7 @@ func TestClassify(t *testing.T) {
 		"after a reboot": {
 			changes: []change{exited("etcd", 255, 2), runningFor(time.Second), afterLongRun}, want: podWaiting, runsEtcd: true,
 		},
-		"stopped by a probe": {changes: []change{exited("etcd", 143, 9)}, want: podWaiting},
+		"stopped by a probe": {changes: []change{exited("etcd", 2, 9), afterLongRun}, want: podWaiting},
 		"stopped cleanly":    {changes: []change{exited("etcd", 0, 9)}, want: podWaiting},
 
 		"exec, crashing":      {changes: []change{inExecForm, exited("etcd", 2, 2)}, want: podCrashing},
@@ -98,9 +98,11 @@ func TestClassify(t *testing.T) {
 		"exec, ready":         {changes: []change{inExecForm, slowProbe, ready}, want: podReady, runsEtcd: true},
 		"exec, without probe": {changes: []change{inExecForm, ready}, want: podReady},
 
-		"young":           {changes: []change{age(time.Minute)}, want: podRestarting},
-		"no longer young": {changes: []change{age(restartTime)}, want: podWaiting},
-		"a slow probe":    {changes: []change{age(restartTime), slowProbe}, want: podRestarting},
+		"young":              {changes: []change{age(time.Minute)}, want: podRestarting},
+		"young, retrying":    {changes: []change{age(0), exited("etcdinit", 42, 1), runningFor(0)}, want: podWaiting},
+		"young, failed once": {changes: []change{age(0), exited("etcdinit", 31, 0)}, want: podWaiting},
+		"no longer young":    {changes: []change{age(restartTime)}, want: podWaiting},
+		"a slow probe":       {changes: []change{age(restartTime), slowProbe}, want: podRestarting},
 	} {
 		p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: ago(time.Hour)}, Spec: core.PodSpec{
 			InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{Name: "etcd"}},
@@ -145,7 +147,7 @@ func TestNextSteps(t *testing.T) {
 		"ready ready ready":                    "restore",
 		"ready ready restarting":               "status",
 		"ready ready terminating":              "status",
-		"ready ready missing":                  "status",
+		"ready ready missing":                  "",
 		"restarting":                           "status",
 		"restarting restarting restarting":     "status",
 		"unready restarting refused":           "status",
@@ -403,16 +405,21 @@ func TestPlacement(t *testing.T) {
 	alive, troubled, dead := node("a", "True"), node("b", "False"), node("c", "Unknown")
 	inZone := core.NodeSelectorRequirement{Key: "zone", Operator: core.NodeSelectorOpIn, Values: []string{"z"}}
 	zone := &core.NodeSelector{NodeSelectorTerms: []core.NodeSelectorTerm{{MatchExpressions: []core.NodeSelectorRequirement{inZone}}}}
+	onHost := core.NodeSelectorRequirement{Key: "hostname", Operator: core.NodeSelectorOpIn, Values: []string{"h"}}
+	host := &core.NodeSelector{NodeSelectorTerms: []core.NodeSelectorTerm{{MatchExpressions: []core.NodeSelectorRequirement{inZone, onHost}}}}
+	byName := &core.NodeSelector{NodeSelectorTerms: []core.NodeSelectorTerm{{MatchFields: []core.NodeSelectorRequirement{onHost}}}}
 	for text, test := range map[string]struct {
 		place       placement
 		isReachable bool
 	}{
-		"no longer exists":                     {place: placement{isGone: true}},
-		"is not tied to a node":                {isReachable: true},
-		"zone in (z), and no such node exists": {place: placement{affinity: zone}},
-		"the node c, which does not respond":   {place: placement{affinity: zone, nodes: []*core.Node{dead}}},
-		"the node b, which is alive":           {place: placement{affinity: zone, nodes: []*core.Node{troubled}}, isReachable: true},
-		"on 2 nodes, such as a, which is":      {place: placement{affinity: zone, nodes: []*core.Node{dead, alive}}, isReachable: true},
+		"no longer exists":                  {place: placement{isGone: true}},
+		"is not tied to a node":             {isReachable: true},
+		"hostname in (h), and no such node": {place: placement{affinity: byName}},
+		"is on the node c, which does not":  {place: placement{affinity: host, nodes: []*core.Node{dead}}},
+		"is on the node b, which is alive":  {place: placement{affinity: host, nodes: []*core.Node{troubled}}, isReachable: true},
+		"be used on the node a, which is":   {place: placement{affinity: host, nodes: []*core.Node{dead, alive}}, isReachable: true},
+		"be used on the node b":             {place: placement{affinity: zone, nodes: []*core.Node{troubled}}, isReachable: true},
+		"Add a node with zone in (z)":       {place: placement{affinity: zone, nodes: []*core.Node{dead}}},
 	} {
 		assert.Contains(t, test.place.String(), text)
 		assert.Equal(t, test.isReachable, test.place.isReachable(), text)
@@ -458,7 +465,7 @@ func TestPlanRestore(t *testing.T) {
 		"a running cluster":  {facts: facts{disks: []disk{valid, inUse}, runningCluster: "d1"}, cluster: "d1"},
 		"only the snapshots": {facts: facts{disks: []disk{damaged, empty}}, cluster: "b1"},
 		"an unknown cluster": {
-			facts: facts{disks: []disk{damaged}, files: listing{OtherFiles: []snapshotFile{chosen}}}, isRefused: true, says: "pass it as --cluster-id",
+			facts: facts{disks: []disk{damaged}, files: listing{OtherFiles: []snapshotFile{chosen}}}, isRefused: true, says: "--cluster-id",
 		},
 
 		"serving":              {facts: facts{disks: []disk{inUse, valid, empty}, hasQuorum: true}, cluster: "c1"},
@@ -490,7 +497,7 @@ func TestPlanRestore(t *testing.T) {
 		"unfinished, now written": {facts: facts{disks: []disk{valid, empty}, unfinished: toEmpty, givenCluster: "c1"}},
 		"unfinished, same ID":     {facts: facts{disks: []disk{valid}, unfinished: request(time.Hour), givenCluster: "c1"}, cluster: "c1"},
 		"unfinished, other ID":    {facts: facts{disks: []disk{valid}, unfinished: request(0), givenCluster: "d1"}, isRefused: true},
-		"another snapshot":        {facts: facts{disks: []disk{unread}, unfinished: ofOlder}, isRefused: true, says: "another snapshot, older.db"},
+		"another snapshot":        {facts: facts{disks: []disk{unread}, unfinished: ofOlder}, isRefused: true, says: "snapshot, older.db"},
 		"another snapshot, empty": {facts: facts{disks: []disk{empty}, unfinished: ofOlder}},
 
 		"the same again":        {facts: facts{disks: []disk{valid}, previous: toEmpty}, cluster: "c1", typed: "etcd", says: "previous restore"},

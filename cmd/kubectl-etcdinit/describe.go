@@ -125,7 +125,8 @@ func (c *cluster) podFailedError(ctx context.Context, p *core.Pod) error {
 		if err == nil && failed == c.task().container {
 			cause = o.err().Error()
 		}
-		mayBeVolume = failure(p).mayConcernVolume() && !o.concernsSnapshot()
+		isEtcd := failed == c.starter.etcd.Name && failure(p).isCrash()
+		mayBeVolume = isEtcd || failure(p).mayConcernVolume() && !o.concernsSnapshot()
 	}
 	if !mayBeVolume {
 		return withHints(p.Name+": "+cause, c.stuckHints("" /* pod */)...)

@@ -30,7 +30,7 @@ func (w *world) serveNodes(name string) (code int, object any) {
 		}
 		if !slices.ContainsFunc(list.Items, func(n core.Node) bool { return n.Name == name }) {
 			list.Items = append(list.Items, core.Node{
-				ObjectMeta: meta.ObjectMeta{Name: name, Labels: map[string]string{core.LabelHostname: name}},
+				ObjectMeta: meta.ObjectMeta{Name: name, Labels: map[string]string{core.LabelHostname: name, core.LabelTopologyZone: name}},
 				Spec:       core.NodeSpec{Unschedulable: v.hasNoNode}, Status: core.NodeStatus{Conditions: []core.NodeCondition{ready}},
 			})
 		}
@@ -56,6 +56,9 @@ func (w *world) serveVolume(name string) (code int, object any) {
 	var volume core.PersistentVolume
 	if node != "" {
 		onNode := core.NodeSelectorRequirement{Key: core.LabelHostname, Operator: core.NodeSelectorOpIn, Values: []string{node}}
+		if w.hasZonalDisks {
+			onNode.Key = core.LabelTopologyZone
+		}
 		terms := []core.NodeSelectorTerm{{MatchExpressions: []core.NodeSelectorRequirement{onNode}}}
 		volume.Spec.NodeAffinity = &core.VolumeNodeAffinity{Required: &core.NodeSelector{NodeSelectorTerms: terms}}
 	}

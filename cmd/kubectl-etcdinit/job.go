@@ -34,7 +34,10 @@ type job struct {
 }
 
 // noCronJobError means that the CronJobs were listed, and that none belongs to the StatefulSet.
-type noCronJobError struct{ name, hint string }
+type noCronJobError struct {
+	name, hint string
+	candidate  string // another CronJob with the same command, or ""
+}
 
 func (e *noCronJobError) Error() string {
 	return withHints("no CronJob was found with the name "+e.name, e.hint).Error()
@@ -78,7 +81,8 @@ func (c *cluster) findJob(ctx context.Context, kind string, command ...string) (
 	case len(labelled) > 1:
 		return nil, withHints("several CronJobs could be meant: "+strings.Join(others, ", "), "choose one with --cronjob NAME")
 	case len(others) > 0:
-		return nil, &noCronJobError{name: name, hint: "if " + others[0] + " belongs to this cluster, pass --cronjob " + others[0]}
+		hint := "if " + others[0] + " belongs to this cluster, pass --cronjob " + others[0]
+		return nil, &noCronJobError{name: name, hint: hint, candidate: others[0]}
 	}
 	return nil, &noCronJobError{name: name, hint: "add one; with the chart, set " + kind + ".enabled=true"}
 }

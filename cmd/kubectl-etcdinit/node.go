@@ -106,6 +106,18 @@ func (p placement) isReachable() bool {
 	return !p.isGone && (p.affinity == nil || slices.ContainsFunc(p.nodes, responds))
 }
 
+// isZonal reports whether the volume is tied only to a zone or a region. Such a disk outlasts the nodes.
+func (p placement) isZonal() bool {
+	if p.affinity == nil {
+		return false
+	}
+	return !slices.ContainsFunc(p.affinity.NodeSelectorTerms, func(term core.NodeSelectorTerm) bool {
+		return len(term.MatchFields) > 0 || slices.ContainsFunc(term.MatchExpressions, func(r core.NodeSelectorRequirement) bool {
+			return !strings.HasSuffix(r.Key, "zone") && !strings.HasSuffix(r.Key, "region")
+		})
+	})
+}
+
 // sharesNodeWith reports whether a node that is alive can use both volumes.
 func (p placement) sharesNodeWith(other placement) bool {
 	return slices.ContainsFunc(p.nodes, func(node *core.Node) bool {
@@ -120,12 +132,14 @@ func (p placement) String() string {
 		return "The PersistentVolume " + p.volume + " no longer exists."
 	case p.affinity == nil:
 		return "The volume " + p.volume + " is not tied to a node."
+	case p.isZonal() && !p.isReachable():
+		return "The volume " + p.volume + " is not tied to one node. Add a node with " + describeSelector(p.affinity) + ", which can attach it."
 	case len(p.nodes) == 0:
 		return "The volume " + p.volume + " needs a node with " + describeSelector(p.affinity) + ", and no such node exists."
 	}
 	node := p.nodes[max(slices.IndexFunc(p.nodes, responds), 0)]
-	if len(p.nodes) > 1 {
-		return fmt.Sprintf("The volume %s can be used on %d nodes, such as %s, which %s.", p.volume, len(p.nodes), node.Name, describeNode(node))
+	if len(p.nodes) > 1 || p.isZonal() {
+		return fmt.Sprintf("The volume %s can be used on the node %s, which %s.", p.volume, node.Name, describeNode(node))
 	}
 	return fmt.Sprintf("The volume %s is on the node %s, which %s.", p.volume, node.Name, describeNode(node))
 }
@@ -158,6 +172,15 @@ type volumeLocation struct {
 	text string // full sentences
 	// mayBeLost is set if the volumes' node is not alive, or if the user is not allowed to find out.
 	mayBeLost bool
+	isZonal   bool
+}
+
+// warning returns the text for a question about the volumes' deletion without a quorum.
+func (l volumeLocation) warning() string {
+	if l.isZonal {
+		return l.text + " Answer no unless the disk itself is permanently gone."
+	}
+	return l.text + " Answer no unless the disk or the node is permanently gone."
 }
 
 // locateVolumes describes the first of the PVCs that cannot be reached, or else the last one.
@@ -167,13 +190,13 @@ func (c *cluster) locateVolumes(ctx context.Context, claims []*core.PersistentVo
 		place, err := c.placementOf(ctx, claim)
 		switch {
 		case apierrors.IsForbidden(err):
-			return volumeLocation{mayBeLost: true, text: "A node that is only cordoned, tainted or full looks the same. You may not read " +
-				"volumes and nodes, so ask an administrator for the Node Affinity in " + c.kubectl("describe", "pv", claim.Spec.VolumeName) +
-				", and for the state of that node."}
+			return volumeLocation{mayBeLost: true, text: "A node that is only cordoned, tainted or full looks the same, and so does " +
+				"a network disk that a new node could attach. You may not read volumes and nodes, so ask an administrator for the Node Affinity in " +
+				c.kubectl("describe", "pv", claim.Spec.VolumeName) + ", and for the state of that node."}
 		case err != nil:
 			return volumeLocation{text: "Cannot find the node of its volume: " + oneLine(err.Error()) + "."}
 		case !place.isReachable():
-			return volumeLocation{mayBeLost: true, text: place.String()}
+			return volumeLocation{mayBeLost: !place.isZonal(), isZonal: place.isZonal(), text: place.String()}
 		}
 		location.text = place.String()
 	}

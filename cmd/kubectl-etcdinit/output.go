@@ -26,7 +26,6 @@ const (
 	statusForeign     exitStatus = 43
 	statusDamaged     exitStatus = 44
 	statusDiverged    exitStatus = 45
-	statusTerminated  exitStatus = 143
 )
 
 func (s exitStatus) isRetryable() bool { return s >= 30 && s <= 34 }
@@ -39,10 +38,8 @@ func (s exitStatus) dependsOnOthers() bool {
 	return s == statusDiscovery || s == statusInUse || s == statusDisagree
 }
 
-// isCrash reports whether etcd itself has failed. SIGTERM is no crash: a liveness probe may only be missing the quorum.
-func (s exitStatus) isCrash() bool {
-	return s != 0 && s != statusTerminated && !s.isRetryable() && !s.needsHuman()
-}
+// isCrash reports whether the status is a failure, but none of those that etcdinit reports.
+func (s exitStatus) isCrash() bool { return s != 0 && !s.isRetryable() && !s.needsHuman() }
 
 // mayConcernVolume reports whether an empty volume could end the failure.
 func (s exitStatus) mayConcernVolume() bool {

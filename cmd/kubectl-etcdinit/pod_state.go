@@ -19,8 +19,9 @@ const (
 	restartsUntilCrashing = 2
 	// restartsUntilFailing is higher, because a failed read or download is often temporary. It takes about 70 seconds.
 	restartsUntilFailing = 4
-	// crashTime is how long etcd must run after repeated crashes before it counts as running.
-	crashTime = 30 * time.Second
+	// crashTime is longer than etcd runs before a crash at its start. A liveness probe that needs a quorum, or a reboot,
+	// stops a healthy etcd with a similar exit status, but later.
+	crashTime = 20 * time.Second
 )
 
 // nodeState is what is known about a pod's node.
@@ -82,7 +83,7 @@ func classify(p *core.Pod, node nodeState, now time.Time) podState {
 		return podCrashing
 	case status != 0 && !status.dependsOnOthers() && failedContainer(p).RestartCount >= restartsUntilFailing:
 		return podKeepsFailing
-	case status == 0 && now.Sub(p.CreationTimestamp.Time) < restartTime+readinessDelay(p):
+	case status == 0 && !hasRestartedContainer(p) && now.Sub(p.CreationTimestamp.Time) < restartTime+readinessDelay(p):
 		return podRestarting
 	}
 	return podWaiting
@@ -117,12 +118,17 @@ func etcdKeepsCrashing(p *core.Pod, now time.Time) bool {
 	status := containerStatus(p, s.etcd.Name)
 	run := lastRun(p, s.etcd.Name)
 	if running := status.State.Running; running != nil && now.Sub(running.StartedAt.Time) < crashTime {
-		// A container that crashes at each start runs for a moment in between.
-		if earlier := status.LastTerminationState.Terminated; earlier != nil && earlier.FinishedAt.Sub(earlier.StartedAt.Time) < crashTime {
-			run = earlier
-		}
+		run = status.LastTerminationState.Terminated // A container that crashes at each start runs for a moment in between.
 	}
-	return run != nil && exitStatus(run.ExitCode).isCrash() && status.RestartCount >= restartsUntilCrashing
+	if run == nil || status.RestartCount < restartsUntilCrashing {
+		return false
+	}
+	return exitStatus(run.ExitCode).isCrash() && run.FinishedAt.Sub(run.StartedAt.Time) < crashTime
+}
+
+func hasRestartedContainer(p *core.Pod) bool {
+	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	return slices.ContainsFunc(statuses, func(s core.ContainerStatus) bool { return s.RestartCount > 0 })
 }
 
 func readinessDelay(p *core.Pod) time.Duration {

@@ -202,18 +202,14 @@ func (c *cluster) completeRecovery(ctx context.Context, t task, result *memberDa
 	if err := c.awaitReady(ctx, t); err != nil {
 		return err
 	}
-	b, problem := c.compareWithSnapshots(ctx, t.oldCluster, result.Restored)
-	if problem == nil && b != nil {
-		problem = c.saveNewCluster(ctx, b)
-	}
-	return c.finish(ctx, t, problem)
+	return c.finish(ctx, t, c.compareAndSave(ctx, t.oldCluster, result.Restored))
 }
 
 // reportRecentRecovery repeats the outcome of a recovery whose command was interrupted after its last change.
 func (c *cluster) reportRecentRecovery(ctx context.Context, result *memberData) error {
 	c.user.say("The quorum was just recovered, as the new cluster %s, so nothing was changed.", result.ClusterID)
 	c.user.say("The recovered data has revision %d.", result.Restored.Revision)
-	if _, err := c.compareWithSnapshots(ctx, c.recentTask().oldCluster, result.Restored); err != nil {
+	if err := c.compareAndSave(ctx, c.recentTask().oldCluster, result.Restored); err != nil {
 		return err
 	}
 	c.user.say("Check your keys, and start the clients.")

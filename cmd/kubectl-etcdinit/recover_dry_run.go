@@ -129,12 +129,24 @@ func (c *cluster) awaitQuorum(ctx context.Context, remains *survey) error {
 			return false, c.podFailedError(ctx, failedWithData[0])
 		}
 		if time.Now().After(deadline) {
-			return false, withHints("enough members have their data, but they have not formed a quorum",
-				append([]string{"to see what each pod is waiting for, run " + c.commandLine("status")}, c.stuckHints("" /* pod */)...)...)
+			return false, c.noQuorumError(ctx, counted)
 		}
 		for _, p := range filter(c.pods, func(p *core.Pod) bool { return !remains.lacksData(p.Name) && !isReady(p) }) {
 			c.showWaitForPod(ctx, p)
 		}
 		return false, nil
 	})
+}
+
+// noQuorumError reports pods that have their data, but are not ready. An etcd that takes long to crash ends up here.
+func (c *cluster) noQuorumError(ctx context.Context, pods []*core.Pod) error {
+	lines := []string{"enough members have their data, but they have not formed a quorum\n"}
+	var suspect string
+	for _, p := range pods {
+		lines = append(lines, "  "+p.Name+": "+c.describe(ctx, p))
+		if containerStatus(p, c.starter.etcd.Name).RestartCount > 0 {
+			suspect = p.Name
+		}
+	}
+	return withHints(strings.Join(lines, "\n"), c.stuckHints(suspect)...)
 }

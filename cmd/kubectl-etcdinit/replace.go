@@ -44,16 +44,16 @@ func (c *cluster) replace(ctx context.Context) error {
 }
 
 func (c *cluster) withoutQuorumError(ctx context.Context, pod string, cause error) error {
-	text := fmt.Sprintf("%v\n\nThe volume of %s may hold the last copy of some writes. Nothing was changed.", cause, pod)
-	if restarting := c.restartingPodsExcept(ctx, pod); len(restarting) > 0 {
-		return withHints(text, restarting[0].Name+" is restarting, so wait until it is ready, and run the command again")
+	hints := []string{
+		"bring back any member that is down but has its data",
+		"if the quorum is permanently lost, first run " + c.commandLine("recover") + ", or restore if no volume is intact",
 	}
-	return withHints(text, "bring back any member that is down but has its data",
-		"if the quorum is permanently lost, first run "+c.commandLine("recover")+", or restore if no volume is intact")
-}
-
-func (c *cluster) restartingPodsExcept(ctx context.Context, pod string) []*core.Pod {
-	return filter(c.podsExcept(pod), func(p *core.Pod) bool { return c.stateOf(ctx, p).isRestarting() })
+	others := c.podsExcept(pod)
+	restarting := filter(others, func(p *core.Pod) bool { return c.stateOf(ctx, p).isRestarting() })
+	if len(restarting) > 0 && len(restarting)+len(filter(others, isReady)) > len(c.pods)/2 {
+		hints = []string{restarting[0].Name + " is restarting, so wait for a minute, and run the command again"}
+	}
+	return withHints(fmt.Sprintf("%v\n\nThe volume of %s may hold the last copy of some writes. Nothing was changed.", cause, pod), hints...)
 }
 
 // checkOthers fails unless etcd reports that the members have a quorum without the pod. Readiness is not enough,

@@ -35,7 +35,7 @@ func (c *cluster) emptyVolume(ctx context.Context, pod string, callerCheck func(
 	}
 	q := lastCopyQuestion(before, claims, " without a quorum")
 	if isUnschedulable(c.pod(pod)) {
-		q.warnings = append(q.warnings, c.locateVolumes(ctx, claims).text+" Answer no unless the disk or the node is permanently gone.")
+		q.warnings = append(q.warnings, c.locateVolumes(ctx, claims).warning())
 	}
 	err = c.confirm(ctx, q)
 	if err == nil {

@@ -12,8 +12,10 @@ import (
 	"time"
 )
 
-// errRestoredMeanwhile means that the pods have completed an unfinished restore since the command began.
-var errRestoredMeanwhile = errors.New("the restore has finished in the meantime")
+// restoredMeanwhileError means that the pods have completed an unfinished restore since the command last checked.
+type restoredMeanwhileError struct{ newCluster string }
+
+func (restoredMeanwhileError) Error() string { return "the restore has finished in the meantime" }
 
 // memberData is a part of the output of etcdinit init.
 type memberData struct {
@@ -62,8 +64,11 @@ func (c *cluster) restore(ctx context.Context) error {
 	}
 	for {
 		t, err := c.requestRestore(ctx, facts, b)
-		if errors.Is(err, errRestoredMeanwhile) {
-			return c.restore(ctx)
+		if restored, isRestored := errors.AsType[restoredMeanwhileError](err); isRestored {
+			if !facts.isConfirmed {
+				return c.restore(ctx)
+			}
+			return c.completeRestore(ctx, facts.unfinished, b, restored.newCluster)
 		}
 		if err == nil {
 			err = c.checkOnLastPod(ctx, t, facts.disks)
@@ -187,7 +192,7 @@ func (c *cluster) requestRestore(ctx context.Context, f *restoreFacts, b *backup
 func (c *cluster) checkNotRestored(ctx context.Context, unfinished task) error {
 	newCluster, err := c.restoredCluster(ctx, unfinished)
 	if newCluster != "" {
-		return errRestoredMeanwhile
+		return restoredMeanwhileError{newCluster: newCluster}
 	}
 	return err
 }

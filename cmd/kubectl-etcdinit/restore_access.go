@@ -49,8 +49,9 @@ func (c *cluster) checkSharedClaims(ctx context.Context, volumes []core.Volume, 
 			}
 			continue
 		}
-		// Without access to volumes and nodes, only the job shows where the backups can be mounted.
-		if !fitsAnyNodes && jobNode != "" && len(nodes) > 0 && !nodes[jobNode] {
+		// Without access to volumes and nodes, only the job shows where the backups can be mounted. That is no proof, so it
+		// counts only if the survivors could be confused with pods that have lost their nodes.
+		if !fitsAnyNodes && jobNode != "" && len(nodes) > 0 && !nodes[jobNode] && slices.ContainsFunc(c.pods, isUnschedulable) {
 			return &sharedClaimError{
 				cause: "the PVC " + claim.Name + " was mounted on the node " + jobNode + ", where no member runs, and may be tied to that node",
 				hints: []string{"if it can move to another node, run the command as a user who may get persistentvolumes and list nodes"},

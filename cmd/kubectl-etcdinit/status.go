@@ -98,6 +98,8 @@ func nextSteps(t task, pods []podFacts, commandLine func(...string) string) []st
 		return []string{step("Some pods still have a restore or a recovery that the StatefulSet no longer has. To restart them", "cancel")}
 	case len(unready) == 0:
 		return []string{step("All pods are ready. If the data is bad", "restore")}
+	case awaitsRestart && restarting[0].state == podMissing:
+		return []string{restarting[0].name + " does not exist, which lasts only a moment in a rollout. Otherwise run the command in its line."}
 	case awaitsRestart:
 		return []string{step(restarting[0].name+" is restarting. Check again in a minute", "status")}
 	case hasQuorum && len(committed) > 0:

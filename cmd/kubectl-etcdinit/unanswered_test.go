@@ -55,7 +55,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 			w.killOnEvent("cancel", "template: ")
 			w.locked(func() { w.dnsCacheExpiry = time.Time{} })
 		}},
-		"the volumes are still empty": {setUp: waitForOneEmptyPod, want: "The snapshot was not restored"},
+		"the volumes are still empty": {setUp: waitForOneEmptyPod, want: "no volume is known to have the old data"},
 		"no log can be read": {setUp: finishing(waitForOnePod), want: dataUnknown, send: func(w *world) roundTripper {
 			return w.refusing("/log", http.StatusInternalServerError, "connection refused")
 		}},
@@ -214,6 +214,10 @@ func TestReplaceBesideRestartingMember(t *testing.T) {
 		text := w.fails("replace etcd-2 --yes")
 		assert.Contains(t, text, "etcd-1 is restarting, so wait")
 		assert.NotContains(t, text, "recover")
+
+		w.loseQuorum()
+		w.setVolumes(map[string]volume{"etcd-0": {cluster: oldCluster, revision: clusterRevision}})
+		assert.Contains(t, w.fails("replace etcd-2 --yes"), "kubectl etcdinit recover", "etcd-0 alone is no quorum")
 	})
 }
 
@@ -272,4 +276,30 @@ func TestProgressLines(t *testing.T) {
 		assert.Equal(t, want, parseOutput(inConsoleFormat).lastMessage())
 	}
 	assert.Equal(t, "in progress", parseOutput("etcdinit: interrupted (terminated) while waiting\n").lastMessage())
+}
+
+func TestFailedCancelPromisesNothing(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.locked(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+		stuckRestore(w)
+		text := w.runAs(user{send: w.failOnce(http.MethodDelete, "/pods/etcd-0")}, "cancel").text
+		assert.Contains(t, text, dataUnknown)
+		assert.Contains(t, text, "until you run kubectl etcdinit cancel -n db again")
+		assert.Contains(t, w.succeeds("cancel"), dataRemains)
+	})
+}
+
+func TestRecoverBesideCronJobWithAnotherName(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.change(func() { w.cronJobs[0].Name = "hourly" })
+		text := w.fails("recover --yes")
+		assert.Contains(t, text, "if the CronJob hourly belongs to this cluster, run kubectl etcdinit snapshot list --cronjob hourly")
+		assert.NotContains(t, text, "start the clients")
+
+		assert.Contains(t, w.succeeds("recover --cronjob hourly"), "start the clients")
+		assert.Equal(t, []string{"save c2"}, w.eventsLike("save"))
+	})
 }
