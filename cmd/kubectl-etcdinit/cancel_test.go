@@ -7,25 +7,27 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
 // stuckRestore leaves a restore that waits for etcd-1. etcd-0 has data and starts slowly, and etcd-2 is empty.
 func stuckRestore(w *world) {
-	slowStart := volume{cluster: oldCluster, revision: clusterRevision, startDelay: 20 * time.Second}
-	w.setVolumes(map[string]volume{"etcd-0": slowStart, "etcd-1": cordonedVolume, "etcd-2": {}})
+	slowStart := volume{Cluster: oldCluster, Revision: clusterRevision, StartDelay: 20 * time.Second}
+	w.SetVolumes(map[string]volume{"etcd-0": slowStart, "etcd-1": cordonedVolume, "etcd-2": {}})
 	w.killOnEvent(restoreOldSnapshot, "create etcd-2")
-	w.change(func() {})
+	w.Change(func() {})
 }
 
 func wantSurvivorFirst(t *testing.T, w *world) {
 	t.Helper()
 	time.Sleep(time.Minute)
-	events := w.eventsLike("etcd runs in etcd-0", "create etcd-1", "create etcd-2")
+	events := w.EventsLike("etcd runs in etcd-0", "create etcd-1", "create etcd-2")
 	require.Len(t, events, 3)
 	assert.Equal(t, "etcd runs in etcd-0", events[0])
 	w.wantOriginalSpec()
-	w.locked(func() {
-		assert.False(t, slices.ContainsFunc(w.podNames(), func(name string) bool { return needsCancel(w.pods[name].Pod) }))
+	w.Locked(func() {
+		assert.False(t, slices.ContainsFunc(w.PodNames(), func(name string) bool { return podstate.NeedsCancel(w.Pods[name].Pod) }))
 	})
 }
 
@@ -51,7 +53,7 @@ func TestOtherCommandsReleaseHeldPods(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		stuckRestore(w)
 		w.killOnEvent("cancel", "template: ")
-		w.change(func() { w.volumes["etcd-1"].hasNoNode = false })
+		w.Change(func() { w.Volumes["etcd-1"].HasNoNode = false })
 		assert.Contains(t, w.succeeds("status"), "kubectl etcdinit cancel")
 		w.succeeds(restoreOldSnapshot)
 		w.wantHealthy("c2", snapshotRevision)
@@ -62,7 +64,7 @@ func TestFinishReleasesHeldPods(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(_ *testing.T, w *world) {
 		w.killOnEvent(restoreOldSnapshot, "new cluster")
-		w.change(func() { w.pods["etcd-1"].Finalizers = []string{holdFinalizer} })
+		w.Change(func() { w.Pods["etcd-1"].Finalizers = []string{podstate.HoldFinalizer} })
 		w.succeeds(restoreOldSnapshot)
 		w.wantHealthy("c2", snapshotRevision)
 	})
@@ -71,12 +73,12 @@ func TestFinishReleasesHeldPods(t *testing.T) {
 func TestCancelAsksIfNoVolumeHasData(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-0": {hasNoNode: true}, "etcd-1": {}, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-0": {HasNoNode: true}, "etcd-1": {}, "etcd-2": {}})
 		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
-		w.change(func() {})
+		w.Change(func() {})
 		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start")
 		assert.ErrorContains(t, w.runAs(user{noTerminal: true, answers: []string{"yes"}}, "cancel").err, "not a terminal")
-		w.locked(func() { w.set.Spec.Replicas, w.original.Replicas = new(int32(0)), new(int32(0)) })
+		w.Locked(func() { w.Set.Spec.Replicas, w.original.Replicas = new(int32(0)), new(int32(0)) })
 		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start", "without replicas")
 		w.wantNoChange()
 		w.succeeds("cancel", "yes")

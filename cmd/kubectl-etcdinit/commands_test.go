@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 )
 
 func TestNothingChangesWithoutConfirmation(t *testing.T) {
@@ -28,7 +31,7 @@ func TestSelectingTheStatefulSet(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		unrelated := apps.StatefulSet{}
 		unrelated.Spec.Template.Spec.InitContainers = []core.Container{{Name: "setup", Image: "terraform", Args: []string{"init"}}}
-		w.change(func() { w.otherSets = []apps.StatefulSet{unrelated} })
+		w.Change(func() { w.OtherSets = []apps.StatefulSet{unrelated} })
 		assert.Contains(t, w.succeeds("status"), "StatefulSet etcd in the namespace db, context production")
 		assert.Contains(t, w.fails("replace etcd-1 --yes --context staging"), "namespaces/elsewhere/")
 		assert.Contains(t, w.fails("replace etcd-1 --yes -n other"), "namespaces/other/")
@@ -36,9 +39,9 @@ func TestSelectingTheStatefulSet(t *testing.T) {
 		assert.Contains(t, w.fails("replace other-1 --yes"), "is not a pod of the StatefulSet etcd")
 		assert.Contains(t, w.fails("snapshot safe"), "unknown command")
 
-		second := *w.set.DeepCopy()
+		second := *w.Set.DeepCopy()
 		second.Name = "events"
-		w.change(func() { w.otherSets = append(w.otherSets, second) })
+		w.Change(func() { w.OtherSets = append(w.OtherSets, second) })
 		assert.Contains(t, w.fails(restoreOldSnapshot), "several StatefulSets in the namespace db run etcdinit: etcd, events")
 		w.succeeds("status --statefulset etcd")
 		w.wantNoChange()
@@ -48,12 +51,12 @@ func TestSelectingTheStatefulSet(t *testing.T) {
 func TestPermissionsAreCheckedFirst(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() { w.denied = []string{"patch pods/ephemeralcontainers", "delete pods"} })
+		w.Change(func() { w.Denied = []string{"patch pods/ephemeralcontainers", "delete pods"} })
 		for _, line := range []string{restoreOldSnapshot, "recover --yes", "replace etcd-1 --yes"} {
 			assert.Contains(t, w.fails(line), "\n  delete pods\n  patch pods/ephemeralcontainers\n")
 		}
 		w.wantNoChange()
-		assert.Empty(t, w.jobArgs)
+		assert.Empty(t, w.JobArgs)
 	})
 }
 
@@ -66,7 +69,7 @@ func TestUnsupportedStatefulSets(t *testing.T) {
 		"deleted pods return":           func(s *apps.StatefulSetSpec) { s.UpdateStrategy.RollingUpdate.Partition = new(int32(1)) },
 		"no replicas":                   func(s *apps.StatefulSetSpec) { s.Replicas = new(int32(0)) },
 		"a restart could delete":        func(s *apps.StatefulSetSpec) { own(s).Args = append(own(s).Args, "--data-dir", "/database") },
-		"its own request":               func(s *apps.StatefulSetSpec) { setSetting(own(s), "restore-in-place-snapshot", "/a.db") },
+		"its own request":               func(s *apps.StatefulSetSpec) { podspec.SetSetting(own(s), "restore-in-place-snapshot", "/a.db") },
 		"runs a recovery": func(s *apps.StatefulSetSpec) {
 			rescue := core.Container{Name: "recovery", Command: []string{"/recovery/etcdinit", "rescue"}}
 			s.Template.Spec.InitContainers = append(s.Template.Spec.InitContainers, rescue)
@@ -79,7 +82,7 @@ func TestUnsupportedStatefulSets(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.locked(func() { change(&w.set.Spec) })
+				w.Locked(func() { change(&w.Set.Spec) })
 				assert.Contains(t, w.fails(restoreOldSnapshot), want)
 				assert.Contains(t, w.fails("recover --yes"), want)
 				w.wantNoChange()
@@ -87,7 +90,7 @@ func TestUnsupportedStatefulSets(t *testing.T) {
 		})
 	}
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() { own(&w.set.Spec).VolumeMounts[0].SubPath = "etcd" })
+		w.Locked(func() { own(&w.Set.Spec).VolumeMounts[0].SubPath = "etcd" })
 		assert.Contains(t, w.fails("replace etcd-1 --yes"), "/data is mounted with subPath")
 	})
 }
@@ -97,12 +100,12 @@ func TestStatus(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		assert.Contains(t, w.succeeds("status"), "etcd-2  ready\n\nAll pods are ready.")
 
-		w.setVolumes(map[string]volume{"etcd-1": damagedVolume})
+		w.SetVolumes(map[string]volume{"etcd-1": damagedVolume})
 		text := w.succeeds("status")
 		assert.Contains(t, text, "etcd-1  etcdinit exited with status 44: refused: damaged")
 		assert.Contains(t, text, "kubectl etcdinit replace etcd-1 -n db")
 
-		w.setVolumes(map[string]volume{"etcd-2": cordonedVolume})
+		w.SetVolumes(map[string]volume{"etcd-2": cordonedVolume})
 		text = w.succeeds("status")
 		assert.Contains(t, text, "etcd-2  the pod cannot be scheduled: 0/3 nodes are available")
 		assert.Contains(t, text, "kubectl etcdinit recover -n db")
@@ -116,14 +119,14 @@ func TestStatus(t *testing.T) {
 func TestJobCommands(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() {
-			defrag := *w.cronJobs[0].DeepCopy()
+		w.Change(func() {
+			defrag := *w.CronJobs[0].DeepCopy()
 			defrag.Name = "shortened-1a2b3c-defrag"
-			defrag.Spec.JobTemplate.Spec.Template.Labels = map[string]string{clientLabel: "etcd"}
+			defrag.Spec.JobTemplate.Spec.Template.Labels = map[string]string{backup.ClientLabel: "etcd"}
 			defrag.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args = []string{"defrag", "--min-free=1GiB"}
-			w.cronJobs = append(w.cronJobs, defrag)
+			w.CronJobs = append(w.CronJobs, defrag)
 		})
-		saveArgs := w.cronJobs[0].Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args
+		saveArgs := w.CronJobs[0].Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args
 		for line, want := range map[string][]string{
 			"snapshot save":   slices.Concat(saveArgs, []string{"--keep=2147483647", "--min-age=0s"}),
 			"snapshot list":   {"snapshot", "list", "/backup/"},
@@ -134,9 +137,9 @@ func TestJobCommands(t *testing.T) {
 			"defrag --compact": {"defrag", "--min-free=1GiB", "--compact"},
 		} {
 			w.succeeds(line)
-			assert.Equal(t, append(want, "--log-format=console"), w.jobArgs[len(w.jobArgs)-1])
+			assert.Equal(t, append(want, "--log-format=console"), w.JobArgs[len(w.JobArgs)-1])
 		}
-		w.locked(func() { assert.Len(t, w.pods, 3, "the jobs' pods are deleted") })
+		w.Locked(func() { assert.Len(t, w.Pods, 3, "the jobs' pods are deleted") })
 		assert.Contains(t, w.fails("snapshot save --cronjob other"), "no CronJob was found with the name other")
 		assert.Contains(t, w.fails("snapshot status https://user:hunter2@example.org/a.db"), "no such snapshot")
 		w.loseQuorum()

@@ -10,14 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
 func TestOnlyTheMountedClaimsAreDeleted(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() { w.claims["logs-etcd-1"] = w.claims["data-etcd-1"].DeepCopy() })
+		w.Locked(func() { w.Claims["logs-etcd-1"] = w.Claims["data-etcd-1"].DeepCopy() })
 		w.succeeds("replace pod/etcd-1 --yes")
-		assert.Equal(t, []string{"delete PVC data-etcd-1"}, w.eventsLike("delete PVC"))
+		assert.Equal(t, []string{"delete PVC data-etcd-1"}, w.EventsLike("delete PVC"))
 	})
 }
 
@@ -26,29 +29,29 @@ func TestReplaceLeavesLaterClaimAlone(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		otherUser := func() { w.succeeds("replace etcd-1 --yes") }
 		require.NoError(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: otherUser}, "replace etcd-1").err)
-		assert.Len(t, w.eventsLike("delete PVC"), 1)
+		assert.Len(t, w.EventsLike("delete PVC"), 1)
 	})
 }
 
 func TestReplaceAfterClaimIsGone(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {}})
-		w.locked(func() { delete(w.claims, "data-etcd-1") })
+		w.SetVolumes(map[string]volume{"etcd-1": {}})
+		w.Locked(func() { delete(w.Claims, "data-etcd-1") })
 		assert.Regexp(t, `lost +nothing`, w.succeeds("replace etcd-1 --yes"))
-		assert.Equal(t, []string{"delete etcd-1"}, w.eventsLike("delete"), "the kubelet may not retry for five minutes")
+		assert.Equal(t, []string{"delete etcd-1"}, w.EventsLike("delete"), "the kubelet may not retry for five minutes")
 	})
 }
 
 func TestReplaceDoesNotRestartWaitingMember(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, isLearner: true}})
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, IsLearner: true}})
 		w.succeeds("replace etcd-1 --yes")
 		w.wantNoChange()
 
-		w.setVolumes(map[string]volume{"etcd-1": {}})
-		loseMember := func() { w.setVolumes(map[string]volume{"etcd-0": {}}) }
+		w.SetVolumes(map[string]volume{"etcd-1": {}})
+		loseMember := func() { w.SetVolumes(map[string]volume{"etcd-0": {}}) }
 		assert.ErrorContains(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: loseMember}, "replace etcd-1").err, "no other pod is ready")
 		w.wantNoChange()
 	})
@@ -57,11 +60,11 @@ func TestReplaceDoesNotRestartWaitingMember(t *testing.T) {
 func TestReplaceReleasesHeldPod(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(_ *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {hasNoNode: true}})
-		w.change(func() {
-			w.pods["etcd-1"].Finalizers, w.claims["data-etcd-1"].Spec.VolumeName = []string{holdFinalizer}, ""
-			w.deletePod(w.pods["etcd-1"])
-			w.volumes["etcd-1"].hasNoNode = false
+		w.SetVolumes(map[string]volume{"etcd-1": {HasNoNode: true}})
+		w.Change(func() {
+			w.Pods["etcd-1"].Finalizers, w.Claims["data-etcd-1"].Spec.VolumeName = []string{podstate.HoldFinalizer}, ""
+			w.DeletePod(w.Pods["etcd-1"])
+			w.Volumes["etcd-1"].HasNoNode = false
 		})
 		w.succeeds("replace etcd-1 --yes")
 	})
@@ -70,9 +73,9 @@ func TestReplaceReleasesHeldPod(t *testing.T) {
 func TestReplaceOutlastsDNSCache(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() { w.dnsCacheExpiry = time.Now().Add(30 * time.Second) })
+		w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(30 * time.Second) })
 		w.succeeds("replace etcd-1 --yes")
-		w.change(func() { w.dnsCacheExpiry = time.Now().Add(time.Hour) })
+		w.Change(func() { w.DNSCacheExpiry = time.Now().Add(time.Hour) })
 		assert.Contains(t, w.fails("replace etcd-1 --yes"), "cannot ask the members from etcd-0: no answer in time")
 		w.wantNoChange()
 	})
@@ -83,7 +86,7 @@ func TestReplaceDuringRestore(t *testing.T) {
 	t.Run("the old cluster serves", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.killOnEvent(restoreOldSnapshot, "create etcd-2")
-			w.change(func() {})
+			w.Change(func() {})
 			assert.Contains(t, w.succeeds("replace etcd-2 --yes"), "etcd-2 has an empty volume. To continue, run kubectl etcdinit restore")
 			w.succeeds("restore --yes")
 			w.wantHealthy("c2", snapshotRevision)
@@ -92,7 +95,7 @@ func TestReplaceDuringRestore(t *testing.T) {
 	t.Run("the new cluster serves", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.killOnEvent(restoreOldSnapshot, "new cluster")
-			w.change(func() {})
+			w.Change(func() {})
 			assert.Contains(t, w.succeeds("replace etcd-2 --yes"), "still has an unfinished restore")
 			assert.Contains(t, w.fails("restore --yes etcd-1-c1-r100.db"), "an unfinished restore of another snapshot")
 			assert.Contains(t, w.succeeds("restore --yes"), "Restored "+oldSnapshot+" as the new cluster c2.")
@@ -124,11 +127,11 @@ func TestEachRequestFails(t *testing.T) {
 					r := w.runAs(user{send: send}, test.line)
 					hasFailed = count() >= n
 					assert.False(t, r.wasInterrupted)
-					if hasRemovedTask := len(w.eventsLike("template: ")) > len(w.eventsLike("template: re")); r.err != nil && !hasRemovedTask {
+					if hasRemovedTask := len(w.EventsLike("template: ")) > len(w.EventsLike("template: re")); r.err != nil && !hasRemovedTask {
 						w.succeeds(test.line)
 					}
 					w.wantHealthy(test.cluster, test.revision)
-					assert.Empty(t, w.eventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
+					assert.Empty(t, w.EventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
 				})
 			}
 		})
@@ -142,7 +145,7 @@ func TestUnreadableResultStopsRepeatedCommand(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			setUp(w)
 			w.killOnEvent(line, "new cluster")
-			w.change(func() {})
+			w.Change(func() {})
 			withoutKubelet := w.refusing("/log", http.StatusInternalServerError, "connection refused")
 			assert.ErrorContains(t, w.runAs(user{send: withoutKubelet}, line).err, "cannot read the result of etcd-0")
 			w.wantNoChange()
@@ -155,14 +158,14 @@ func TestConfirmedRecoveryIsRepeated(t *testing.T) {
 	t.Parallel()
 	timeOut := func(w *world) {
 		w.loseQuorum()
-		cordon := func() { w.locked(func() { w.volumes["etcd-2"].hasNoNode, w.fatalEvent = true, "create etcd-2" }) }
+		cordon := func() { w.Locked(func() { w.Volumes["etcd-2"].HasNoNode, w.FatalEvent = true, "create etcd-2" }) }
 		w.runAs(user{answers: []string{"yes"}, beforeAnswer: cordon}, "recover")
 		time.Sleep(4 * time.Minute)
 	}
 	t.Run("a volume is still unread, and may have committed", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			timeOut(w)
-			w.onEvent("delete etcd-0", func() { w.volumes["etcd-2"].hasNoNode = false })
+			w.OnEvent("delete etcd-0", func() { w.Volumes["etcd-2"].HasNoNode = false })
 			assert.NotContains(t, w.succeeds("recover"), "dry run")
 			w.wantHealthy("c2", clusterRevision)
 		})
@@ -170,16 +173,16 @@ func TestConfirmedRecoveryIsRepeated(t *testing.T) {
 	t.Run("no member has committed, so the user is asked again", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			timeOut(w)
-			w.change(func() { w.volumes["etcd-2"].hasNoNode, w.answersWithoutQuorum = false, true })
+			w.Change(func() { w.Volumes["etcd-2"].HasNoNode, w.AnswersWithoutQuorum = false, true })
 			time.Sleep(4 * time.Minute)
 			assert.Contains(t, w.fails("recover", "no"), "Restarting all pods for a dry run")
-			assert.Empty(t, w.eventsLike("new cluster"))
+			assert.Empty(t, w.EventsLike("new cluster"))
 		})
 	})
 	t.Run("the volume is lost after all", func(t *testing.T) {
 		inWorld(t, func(_ *testing.T, w *world) {
 			timeOut(w)
-			w.change(func() { w.volumes["etcd-2"].isNodeDown = true })
+			w.Change(func() { w.Volumes["etcd-2"].IsNodeDown = true })
 			w.succeeds("recover", "data-etcd-2", "yes")
 			w.wantHealthy("c2", clusterRevision)
 		})
@@ -189,9 +192,9 @@ func TestConfirmedRecoveryIsRepeated(t *testing.T) {
 func TestRecoverRefusesTwoClusters(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {cluster: "ff", revision: 5000}, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: "ff", Revision: 5000}, "etcd-2": {}})
 		assert.Contains(t, w.fails("recover --yes"), "there is no single cluster to continue from")
-		assert.Empty(t, w.eventsLike("new cluster"))
+		assert.Empty(t, w.EventsLike("new cluster"))
 		w.succeeds("replace etcd-1", "data-etcd-1")
 		w.succeeds("recover --yes")
 		w.wantHealthy("c2", clusterRevision)
@@ -211,7 +214,7 @@ func TestRecoverAcceptsSnapshotOfTheSameRevision(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
-		w.change(func() { w.addSnapshot(oldCluster, clusterRevision) })
+		w.Change(func() { w.AddSnapshot(oldCluster, clusterRevision) })
 		assert.Contains(t, w.succeeds("recover --yes"), "the highest has revision 100")
 		assert.Contains(t, w.succeeds("recover --yes"), "The quorum was just recovered, as the new cluster c2, so nothing was changed")
 	})
@@ -219,12 +222,12 @@ func TestRecoverAcceptsSnapshotOfTheSameRevision(t *testing.T) {
 
 func TestRecoverSaysWhyItHasNothingToCompare(t *testing.T) {
 	t.Parallel()
-	for want, otherFiles := range map[string][]snapshotFile{
+	for want, otherFiles := range map[string][]output.SnapshotFile{
 		"There is no snapshot of the old cluster": nil, "do not show their revisions": {{Name: "copy.db"}},
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.loseQuorum()
-			w.locked(func() { w.snapshots, w.otherFiles = nil, otherFiles })
+			w.Locked(func() { w.Snapshots, w.OtherFiles = nil, otherFiles })
 			assert.Contains(t, w.succeeds("recover --yes"), want)
 		})
 	}
@@ -234,8 +237,8 @@ func TestRestoreThatHasJustFinishedIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.succeeds(restoreOldSnapshot)
-		assert.Empty(t, w.eventsLike("patch"), "no pod was held")
-		_, revision := w.write()
+		assert.Empty(t, w.EventsLike("patch"), "no pod was held")
+		_, revision := w.Write()
 		assert.Contains(t, w.succeeds(restoreOldSnapshot), "This snapshot was just restored")
 		w.wantHealthy("c2", revision)
 	})
@@ -247,7 +250,7 @@ func TestRestoreRejectsBadInput(t *testing.T) {
 		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=xyz"), "is not a cluster ID")
 		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=0"), "is not a cluster ID")
 		assert.Contains(t, w.fails(restoreOldSnapshot+" --cluster-id=10000000000000000"), "is not a cluster ID")
-		w.locked(func() { w.snapshots = nil })
+		w.Locked(func() { w.Snapshots = nil })
 		assert.Contains(t, w.fails("restore"), "the backup location has no snapshots")
 		w.wantNoChange()
 	})
@@ -256,7 +259,7 @@ func TestRestoreRejectsBadInput(t *testing.T) {
 func TestRestoreWarnsIfCurrentDataIsNotSaved(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() { w.backupsAreFull = true })
+		w.Locked(func() { w.BackupsAreFull = true })
 		text := w.fails(restoreOldSnapshot)
 		assert.Contains(t, text, "Warning: The current data was not saved")
 		assert.Contains(t, text, "the new cluster is running, but has no snapshot")
@@ -277,23 +280,23 @@ func TestRequestBeginsAfterTheAnswer(t *testing.T) {
 func TestTemplateChangesOnlyWhenAllPodsAreAvailable(t *testing.T) {
 	t.Parallel()
 	restartTwo := func(w *world) {
-		w.locked(func() { w.set.Spec.MinReadySeconds, w.original.MinReadySeconds = 90, 90 })
-		w.change(func() { w.deletePod(w.pods["etcd-0"]) })
-		w.change(func() { w.deletePod(w.pods["etcd-1"]) })
+		w.Locked(func() { w.Set.Spec.MinReadySeconds, w.original.MinReadySeconds = 90, 90 })
+		w.Change(func() { w.DeletePod(w.Pods["etcd-0"]) })
+		w.Change(func() { w.DeletePod(w.Pods["etcd-1"]) })
 	}
 	inWorld(t, func(t *testing.T, w *world) {
 		restartTwo(w)
 		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
-		w.locked(func() { assert.False(t, w.hasLostQuorum) })
+		w.Locked(func() { assert.False(t, w.HasLostQuorum) })
 	})
 	for _, line := range []string{"restore --yes", "cancel"} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.killOnEvent(restoreOldSnapshot, "new cluster")
-			w.change(func() {})
+			w.Change(func() {})
 			restartTwo(w)
 			w.succeeds(line)
 			time.Sleep(time.Minute)
-			w.locked(func() { assert.False(t, w.hasLostQuorum, line) })
+			w.Locked(func() { assert.False(t, w.HasLostQuorum, line) })
 		})
 	}
 }
@@ -303,9 +306,9 @@ func TestTerminatingClaimCountsAsEmpty(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
-		w.change(func() {
+		w.Change(func() {
 			for _, claim := range []string{"data-etcd-0", "data-etcd-1"} {
-				w.claims[claim].DeletionTimestamp = new(meta.Now())
+				w.Claims[claim].DeletionTimestamp = new(meta.Now())
 			}
 		})
 		text := w.fails("recover --yes", "data-etcd-0")
@@ -315,7 +318,7 @@ func TestTerminatingClaimCountsAsEmpty(t *testing.T) {
 	})
 	inWorld(t, func(t *testing.T, w *world) {
 		stuckRestore(w)
-		w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+		w.Change(func() { w.Claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
 		assert.Contains(t, w.succeeds("status"), "its PVC data-etcd-0 is deleted when the pod restarts")
 		assert.Contains(t, w.fails("cancel --yes"), "completes the deletion of its PVC data-etcd-0")
 		w.wantNoChange()
@@ -325,8 +328,8 @@ func TestTerminatingClaimCountsAsEmpty(t *testing.T) {
 func TestCancelRestartsPodsWithoutRollout(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() {
-			w.set.Spec.UpdateStrategy.Type = "OnDelete"
+		w.Locked(func() {
+			w.Set.Spec.UpdateStrategy.Type = "OnDelete"
 			w.original.UpdateStrategy.Type = "OnDelete"
 		})
 		stuckRestore(w)
@@ -339,7 +342,7 @@ func TestCancelNeedsItsPermissions(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		stuckRestore(w)
-		w.locked(func() { w.denied = []string{"delete pods"} })
+		w.Locked(func() { w.Denied = []string{"delete pods"} })
 		assert.Contains(t, w.fails("cancel"), "you lack permissions")
 		w.wantNoChange()
 	})
@@ -350,7 +353,7 @@ func TestChangeOfTheStatefulSetIsNotOverwritten(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		upgrade := func(request *http.Request) (*http.Response, error) {
 			if request.Method == http.MethodPatch && strings.Contains(request.URL.Path, "/statefulsets/") {
-				w.locked(func() { w.set.Generation++ })
+				w.Locked(func() { w.Set.Generation++ })
 			}
 			return w.RoundTrip(request)
 		}
@@ -360,7 +363,7 @@ func TestChangeOfTheStatefulSetIsNotOverwritten(t *testing.T) {
 		otherUser := func() { w.killOnEvent(restoreOldSnapshot, "template: restore") }
 		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: otherUser}, "restore --cluster-id=ff "+oldSnapshot)
 		assert.ErrorContains(t, r.err, "something else has changed")
-		assert.Len(t, w.eventsLike("template"), 1)
+		assert.Len(t, w.EventsLike("template"), 1)
 	})
 }
 
@@ -368,19 +371,19 @@ func TestChangeOfTheStatefulSetIsNotOverwritten(t *testing.T) {
 func TestNoPodIsDeletedBeforeTheControllerKnowsTheTask(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": damagedVolume})
-		w.locked(func() { w.controllerIsDown = true })
+		w.SetVolumes(map[string]volume{"etcd-1": {}, "etcd-2": damagedVolume})
+		w.Locked(func() { w.ControllerIsDown = true })
 		impatient := user{patience: time.Minute, answers: []string{"data-etcd-2"}}
 		assert.Contains(t, w.runAs(impatient, restoreOldSnapshot).text, "waiting for the StatefulSet controller")
 		assert.Contains(t, w.fails("replace etcd-2", "data-etcd-2"), "not all pods have restarted")
-		assert.Empty(t, w.eventsLike("delete"))
+		assert.Empty(t, w.EventsLike("delete"))
 	})
 }
 
 func TestDamageThatOnlyAStartFinds(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, failsWith: 44}})
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, FailsWith: 44}})
 		assert.Contains(t, w.fails(restoreOldSnapshot), "The data of etcd-1 is damaged: etcdinit exited with status 44")
 		w.wantNoChange()
 	})
@@ -389,7 +392,7 @@ func TestDamageThatOnlyAStartFinds(t *testing.T) {
 func TestHungDiskIsUnread(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, hangs: true}})
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, Hangs: true}})
 		assert.Contains(t, w.fails(restoreOldSnapshot), "may be intact: etcdinit inspect did not finish within 2m0s")
 		w.wantNoChange()
 	})
@@ -399,20 +402,20 @@ func TestHungDiskIsUnread(t *testing.T) {
 func TestProceduresWithExec(t *testing.T) {
 	t.Parallel()
 	useExec := func(w *world) {
-		w.change(func() {
-			spec := &w.set.Spec.Template.Spec
+		w.Change(func() {
+			spec := &w.Set.Spec.Template.Spec
 			own := spec.InitContainers[0]
 			own.Name, own.Args = "etcd", []string{"exec", "--", "etcd", "--data-dir=/data/etcd"}
 			own.ReadinessProbe = &core.Probe{}
 			spec.InitContainers, spec.Containers = nil, []core.Container{own}
-			w.original = *w.set.Spec.DeepCopy()
+			w.original = *w.Set.Spec.DeepCopy()
 		})
-		w.change(func() {})
+		w.Change(func() {})
 	}
 	inWorld(t, func(t *testing.T, w *world) {
 		useExec(w)
 		stuckRestore(w)
-		w.locked(func() { w.volumes["etcd-0"].startDelay, w.volumes["etcd-0"].execDelay = 0, time.Minute })
+		w.Locked(func() { w.Volumes["etcd-0"].StartDelay, w.Volumes["etcd-0"].ExecDelay = 0, time.Minute })
 		assert.Contains(t, w.succeeds("cancel"), dataRemains)
 		wantSurvivorFirst(t, w)
 	})

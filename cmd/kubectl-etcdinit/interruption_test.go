@@ -9,6 +9,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/simulation"
 )
 
 // killAtEachWrite kills a command after each of its changing requests in turn, and calls check some time later.
@@ -39,8 +43,8 @@ func keepHealthy(*world) {}
 
 // loseAllVolumes empties the volumes of members that wait for a manual restore.
 func loseAllVolumes(w *world) {
-	w.locked(func() { w.awaitsManualRestore = true })
-	w.setVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": {}})
+	w.Locked(func() { w.AwaitsManualRestore = true })
+	w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": {}})
 }
 
 // A repeated command finishes the procedure, and keeps what clients have written to the new cluster.
@@ -60,19 +64,19 @@ func TestRepeatAfterKill(t *testing.T) {
 			t.Parallel()
 			killAtEachWrite(t, test.setUp, test.line, func(t *testing.T, w *world) {
 				want := test.revision
-				if cluster, revision := w.write(); cluster == "c2" {
+				if cluster, revision := w.Write(); cluster == "c2" {
 					want = revision
 				}
 				var hadRemovedTask bool
-				w.locked(func() { hadRemovedTask = slices.Contains(w.events, "template: ") })
+				w.Locked(func() { hadRemovedTask = slices.Contains(w.Events, "template: ") })
 				r := w.run(test.line)
 				if !hadRemovedTask { // Otherwise the procedure is over, and the command may refuse to begin another.
 					assert.NoError(t, r.err)
 					assert.NotContains(t, r.text, "Cannot compare")
 				}
 				w.wantHealthy("c2", want)
-				assert.Contains(t, w.eventsLike("save"), "save c2")
-				assert.Empty(t, w.eventsLike("delete PVC", "bootstrap"))
+				assert.Contains(t, w.EventsLike("save"), "save c2")
+				assert.Empty(t, w.EventsLike("delete PVC", "bootstrap"))
 			})
 		})
 	}
@@ -80,12 +84,14 @@ func TestRepeatAfterKill(t *testing.T) {
 
 func TestRepeatReplaceAfterKill(t *testing.T) {
 	t.Parallel()
-	damage := func(w *world) { w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, isDamaged: true}}) }
+	damage := func(w *world) {
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, IsDamaged: true}})
+	}
 	killAtEachWrite(t, damage, "replace etcd-1 --yes", func(t *testing.T, w *world) {
-		_, revision := w.write()
+		_, revision := w.Write()
 		w.succeeds("replace etcd-1 --yes")
 		w.wantHealthy(oldCluster, revision)
-		assert.Empty(t, w.eventsLike("template", "delete etcd-0", "delete etcd-2"))
+		assert.Empty(t, w.EventsLike("template", "delete etcd-0", "delete etcd-2"))
 	})
 }
 
@@ -103,16 +109,16 @@ func TestCancelAfterKill(t *testing.T) {
 			t.Parallel()
 			killAtEachWrite(t, test.setUp, test.line, func(t *testing.T, w *world) {
 				var hadTask bool
-				w.locked(func() { hadTask = taskOf(&w.set.Spec.Template.Spec).exists() })
+				w.Locked(func() { hadTask = podspec.TaskOf(&w.Set.Spec.Template.Spec).Exists() })
 				text := w.succeeds("cancel --yes")
 				time.Sleep(time.Minute)
 				w.wantOriginalSpec()
-				assert.Empty(t, w.eventsLike("delete PVC", "bootstrap"))
-				hasNewCluster := len(w.eventsLike("new cluster")) > 0
-				w.locked(func() {
-					assert.True(t, w.allPods(func(p *fakePod) bool { return !needsCancel(p.Pod) }))
+				assert.Empty(t, w.EventsLike("delete PVC", "bootstrap"))
+				hasNewCluster := len(w.EventsLike("new cluster")) > 0
+				w.Locked(func() {
+					assert.True(t, w.AllPods(func(p *simulation.Pod) bool { return !podstate.NeedsCancel(p.Pod) }))
 					if !hasNewCluster {
-						assert.EqualValues(t, clusterRevision, w.revisionOf(oldCluster))
+						assert.EqualValues(t, clusterRevision, w.RevisionOf(oldCluster))
 						assert.NotContains(t, text, "too late")
 						assert.Equal(t, hadTask, strings.Contains(text, dataRemains))
 					} else if hadTask {

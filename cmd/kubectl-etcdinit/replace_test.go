@@ -8,16 +8,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	apps "k8s.io/api/apps/v1"
-	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 var (
-	damagedVolume = volume{cluster: oldCluster, revision: clusterRevision, isDamaged: true}
+	damagedVolume = volume{Cluster: oldCluster, Revision: clusterRevision, IsDamaged: true}
 	// cordonedVolume is intact, but its pod cannot be scheduled.
-	cordonedVolume = volume{cluster: oldCluster, revision: clusterRevision, hasNoNode: true}
+	cordonedVolume = volume{Cluster: oldCluster, Revision: clusterRevision, HasNoNode: true}
 	// slowVolume is intact, but its pod takes longer to start than any command waits.
-	slowVolume = volume{cluster: oldCluster, revision: clusterRevision, startDelay: 24 * time.Hour}
+	slowVolume = volume{Cluster: oldCluster, Revision: clusterRevision, StartDelay: 24 * time.Hour}
 )
 
 func TestReplaceWithQuorum(t *testing.T) {
@@ -29,14 +28,14 @@ func TestReplaceWithQuorum(t *testing.T) {
 		"damaged": {volume: damagedVolume, wantDelete: []string{"delete PVC data-etcd-2"}},
 		"lost":    {volume: cordonedVolume, wantDelete: []string{"delete PVC data-etcd-2"}},
 		"empty":   {volume: volume{}},
-		"learner": {volume: volume{cluster: oldCluster, isLearner: true}},
+		"learner": {volume: volume{Cluster: oldCluster, IsLearner: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.setVolumes(map[string]volume{"etcd-2": test.volume})
+				w.SetVolumes(map[string]volume{"etcd-2": test.volume})
 				assert.Contains(t, w.succeeds("replace etcd-2", "yes"), "etcd-2 is a voting member")
-				assert.ElementsMatch(t, test.wantDelete, w.eventsLike("delete PVC"))
-				assert.Empty(t, w.eventsLike("template", "delete etcd-0", "delete etcd-1"))
+				assert.ElementsMatch(t, test.wantDelete, w.EventsLike("delete PVC"))
+				assert.Empty(t, w.EventsLike("template", "delete etcd-0", "delete etcd-1"))
 				w.wantHealthy(oldCluster, clusterRevision)
 			})
 		})
@@ -72,20 +71,20 @@ func TestReplaceWithoutQuorum(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.setVolumes(test.volumes)
+				w.SetVolumes(test.volumes)
 				if test.unfinished != "" {
 					require.Error(t, w.run(test.unfinished).err)
 				}
 				if test.refusal != "" {
 					assert.Contains(t, w.fails("replace etcd-2 --yes", "data-etcd-2"), test.refusal)
-					assert.Empty(t, w.eventsLike("delete PVC"))
+					assert.Empty(t, w.EventsLike("delete PVC"))
 					return
 				}
 				assert.Contains(t, w.fails("replace etcd-2 --yes", "yes"), "may hold the last copy of some writes")
-				assert.Empty(t, w.eventsLike("delete PVC"))
+				assert.Empty(t, w.EventsLike("delete PVC"))
 				w.succeeds("replace etcd-2 --yes", "data-etcd-2")
 				w.succeeds(test.unfinished)
-				assert.Equal(t, []string{"delete PVC data-etcd-2"}, w.eventsLike("delete PVC", "bootstrap"))
+				assert.Equal(t, []string{"delete PVC data-etcd-2"}, w.EventsLike("delete PVC", "bootstrap"))
 				w.wantOriginalSpec()
 			})
 		})
@@ -95,48 +94,48 @@ func TestReplaceWithoutQuorum(t *testing.T) {
 func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
 	t.Parallel()
 	for name, meanwhile := range map[string]func(*world){
-		"the survivor is lost": func(w *world) { w.setVolumes(map[string]volume{"etcd-0": {}}) },
+		"the survivor is lost": func(w *world) { w.SetVolumes(map[string]volume{"etcd-0": {}}) },
 		"the survivor's PVC is deleted": func(w *world) {
-			w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+			w.Change(func() { w.Claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
 		},
-		"the node is uncordoned":    func(w *world) { w.change(func() { w.volumes["etcd-2"].hasNoNode = false }) },
+		"the node is uncordoned":    func(w *world) { w.Change(func() { w.Volumes["etcd-2"].HasNoNode = false }) },
 		"the recovery is cancelled": func(w *world) { w.succeeds("cancel") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": cordonedVolume})
+				w.SetVolumes(map[string]volume{"etcd-1": {}, "etcd-2": cordonedVolume})
 				require.Error(t, w.run("recover --yes").err)
 				r := w.runAs(user{answers: []string{"data-etcd-2"}, beforeAnswer: func() { meanwhile(w) }}, "replace etcd-2")
 				assert.Error(t, r.err)
 				assert.Contains(t, r.text, "Type the name of the PVC")
-				assert.Empty(t, w.eventsLike("delete PVC"))
+				assert.Empty(t, w.EventsLike("delete PVC"))
 			})
 		})
 	}
 	t.Run("the quorum is lost", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			loseMember := func() { w.setVolumes(map[string]volume{"etcd-0": {}}) }
+			loseMember := func() { w.SetVolumes(map[string]volume{"etcd-0": {}}) }
 			r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: loseMember}, "replace etcd-2")
 			assert.ErrorContains(t, r.err, "too few of the other members are healthy")
-			assert.Empty(t, w.eventsLike("delete PVC"))
+			assert.Empty(t, w.EventsLike("delete PVC"))
 		})
 	})
 	t.Run("the pod of a terminating PVC restarts", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.change(func() { w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) })
-			restart := func() { w.change(func() { w.deletePod(w.pods["etcd-1"]) }) }
+			w.Change(func() { w.Claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) })
+			restart := func() { w.Change(func() { w.DeletePod(w.Pods["etcd-1"]) }) }
 			r := w.runAs(user{answers: []string{"data-etcd-2"}, beforeAnswer: restart}, "replace etcd-2 --yes")
 			assert.ErrorContains(t, r.err, "too few of the other members are healthy")
-			assert.Empty(t, w.eventsLike("delete PVC"))
+			assert.Empty(t, w.EventsLike("delete PVC"))
 		})
 	})
 	t.Run("another PVC is deleted", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			deleteClaim := func() { w.change(func() { w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) }) }
+			deleteClaim := func() { w.Change(func() { w.Claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) }) }
 			r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: deleteClaim}, "replace etcd-2")
 			assert.Error(t, r.err)
 			assert.Contains(t, r.text, "answer no, and first run kubectl etcdinit replace etcd-1")
-			assert.Empty(t, w.eventsLike("delete PVC"))
+			assert.Empty(t, w.EventsLike("delete PVC"))
 		})
 	})
 }
@@ -145,41 +144,26 @@ func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
 func TestReplaceNeedsTheTaskInAllPods(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": damagedVolume})
-		w.change(func() {
-			w.set.Spec.UpdateStrategy = apps.StatefulSetUpdateStrategy{Type: apps.OnDeleteStatefulSetStrategyType}
+		w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": damagedVolume})
+		w.Change(func() {
+			w.Set.Spec.UpdateStrategy = apps.StatefulSetUpdateStrategy{Type: apps.OnDeleteStatefulSetStrategyType}
 		})
 		w.killOnEvent(restoreOldSnapshot, "template: restore")
 		assert.Contains(t, w.fails("replace etcd-2", "data-etcd-2"), "not all pods have restarted")
 		w.fails(restoreOldSnapshot)
 		w.succeeds("replace etcd-2", "data-etcd-2")
 		w.succeeds(restoreOldSnapshot)
-		assert.Empty(t, w.eventsLike("bootstrap"))
+		assert.Empty(t, w.EventsLike("bootstrap"))
 	})
 }
 
 func TestReplaceDoesNotTrustReadiness(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() { w.probesLie, w.partitioned = true, "etcd-0 etcd-1" })
+		w.Change(func() { w.ProbesLie, w.Partitioned = true, "etcd-0 etcd-1" })
 		assert.Contains(t, w.fails("replace etcd-2 --yes"), "too few of the other members are healthy")
 		w.wantNoChange()
 	})
-}
-
-func TestQuorumWithoutUnidentifiedMember(t *testing.T) {
-	t.Parallel()
-	pod := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "etcd-2"}, Spec: testPodSpec(t)}
-	pod.Status.ContainerStatuses = []core.ContainerStatus{{Name: "etcd", State: core.ContainerState{Running: &core.ContainerStateRunning{}}}}
-	healthy := func(name, url string) member {
-		return member{Name: name, Role: "voter", Standing: "same", PeerURLs: []string{url}}
-	}
-	report := memberReport{Voters: 3, Members: []member{healthy("a", "http://a:2380"), healthy("b", "http://b:2380")}}
-	leaving := []*core.Pod{pod}
-	assert.False(t, report.hasQuorumWithout(leaving, 2), "a or b may be the pod's own member")
-	report.Members = append(report.Members, member{Name: "c", Role: "voter", PeerURLs: []string{"http://etcd-2.etcd:2380"}})
-	assert.True(t, report.hasQuorumWithout(leaving, 2))
-	assert.False(t, report.hasQuorumWithout(leaving, 1), "only one other pod is ready")
 }
 
 // An interrupted replace can leave a PVC that the next restart of its pod deletes.
@@ -188,7 +172,7 @@ func TestTerminatingClaimNeedsItsName(t *testing.T) {
 	for _, line := range []string{"recover --yes", "restore --yes " + oldSnapshot} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.loseQuorum()
-			w.change(func() { w.claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+			w.Change(func() { w.Claims["data-etcd-0"].DeletionTimestamp = new(meta.Now()) })
 			assert.Contains(t, w.fails(line, "yes"), "completes the deletion of its PVC data-etcd-0")
 			w.wantNoChange()
 		})
@@ -204,19 +188,19 @@ func TestReplaceDuringAnotherDeletion(t *testing.T) {
 		isTerminating bool
 		wantWarning   bool
 	}{
-		"intact":              {volume: volume{cluster: oldCluster, revision: clusterRevision}, wantWarning: true},
+		"intact":              {volume: volume{Cluster: oldCluster, Revision: clusterRevision}, wantWarning: true},
 		"unread":              {volume: cordonedVolume, wantWarning: true},
 		"damaged":             {volume: damagedVolume},
-		"another cluster's":   {volume: volume{cluster: "ff", revision: 5000}},
-		"already terminating": {volume: volume{cluster: oldCluster, revision: clusterRevision}, isTerminating: true},
+		"another cluster's":   {volume: volume{Cluster: "ff", Revision: 5000}},
+		"already terminating": {volume: volume{Cluster: oldCluster, Revision: clusterRevision}, isTerminating: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.setVolumes(map[string]volume{"etcd-2": test.volume})
-				w.change(func() {
-					w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
+				w.SetVolumes(map[string]volume{"etcd-2": test.volume})
+				w.Change(func() {
+					w.Claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
 					if test.isTerminating {
-						w.claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
+						w.Claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
 					}
 				})
 				if test.wantWarning {
@@ -234,10 +218,10 @@ func TestReplaceDuringAnotherDeletion(t *testing.T) {
 func TestReplaceJoinsEmptyVolumeBesideTerminatingClaims(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-0": {}})
-		w.change(func() {
-			w.claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
-			w.claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
+		w.SetVolumes(map[string]volume{"etcd-0": {}})
+		w.Change(func() {
+			w.Claims["data-etcd-1"].DeletionTimestamp = new(meta.Now())
+			w.Claims["data-etcd-2"].DeletionTimestamp = new(meta.Now())
 		})
 		assert.Contains(t, w.succeeds("replace etcd-0 --yes"), "etcd-0 is a voting member")
 	})
@@ -246,7 +230,7 @@ func TestReplaceJoinsEmptyVolumeBesideTerminatingClaims(t *testing.T) {
 func TestReplaceOfAnotherClustersData(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000}})
+		w.SetVolumes(map[string]volume{"etcd-2": {Cluster: "ff", Revision: 5000}})
 		assert.Contains(t, w.fails("replace etcd-2 --yes"), "etcd-2 has another cluster's data")
 		w.wantNoChange()
 		w.succeeds("replace etcd-2 --yes", "data-etcd-2")
@@ -257,13 +241,13 @@ func TestReplaceOfAnotherClustersData(t *testing.T) {
 func TestReplaceOnNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {cluster: oldCluster, isNodeDown: true}})
+		w.SetVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {Cluster: oldCluster, IsNodeDown: true}})
 		const hint = "its node node-etcd-2 does not respond. Only if that node is powered off, run kubectl delete pod etcd-2 --force -n db"
 		assert.Contains(t, w.run("recover --yes").text, hint)
 		r := w.run("replace etcd-2", "data-etcd-2")
 		assert.True(t, r.wasInterrupted)
 		assert.Contains(t, r.text, hint)
-		w.change(func() { delete(w.pods, "etcd-2") })
+		w.Change(func() { delete(w.Pods, "etcd-2") })
 		assert.Contains(t, w.succeeds("replace etcd-2"), "etcd-2 has an empty volume")
 	})
 }

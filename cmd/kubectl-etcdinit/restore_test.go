@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 )
 
 const restoreOldSnapshot = "restore --yes " + oldSnapshot
@@ -21,7 +23,7 @@ func TestRestoreInPlace(t *testing.T) {
 		assert.NotContains(t, text, "could prune")
 		assert.NotContains(t, text, "A single member")
 		assert.Equal(t, []string{"save c1", "template: restore", "new cluster", "enable authentication", "save c2", "template: "},
-			w.eventsLike("save", "template", "new cluster", "enable"))
+			w.EventsLike("save", "template", "new cluster", "enable"))
 		w.wantHealthy("c2", snapshotRevision)
 	})
 }
@@ -45,11 +47,11 @@ func TestRestoreMistakeStopsOnlyTheLastPod(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.change(func() { w.membersCannotReadBackups = test.unreadable })
+				w.Change(func() { w.MembersCannotReadBackups = test.unreadable })
 				assert.Contains(t, w.fails(test.line), test.want)
 				w.succeeds("cancel")
 				w.wantHealthy(oldCluster, clusterRevision)
-				assert.Empty(t, w.eventsLike("delete etcd-0", "delete etcd-1"))
+				assert.Empty(t, w.EventsLike("delete etcd-0", "delete etcd-1"))
 			})
 		})
 	}
@@ -58,7 +60,7 @@ func TestRestoreMistakeStopsOnlyTheLastPod(t *testing.T) {
 func TestRestoreWithoutQuorumNamesSurvivors(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
 		text := w.fails("restore "+oldSnapshot, "no")
 		assert.Contains(t, text, "The data of etcd-0 is intact")
 		assert.Contains(t, text, "The volume of etcd-1 could not be read, and may be intact: the pod cannot be scheduled")
@@ -72,7 +74,7 @@ func TestRestoreKeepsServingIfMemberCannotTakePart(t *testing.T) {
 	t.Parallel()
 	for _, v := range []volume{cordonedVolume, damagedVolume} {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.setVolumes(map[string]volume{"etcd-1": v})
+			w.SetVolumes(map[string]volume{"etcd-1": v})
 			assert.Contains(t, w.fails(restoreOldSnapshot), "etcd-1 may not be able to take part")
 			w.wantNoChange()
 		})
@@ -82,8 +84,8 @@ func TestRestoreKeepsServingIfMemberCannotTakePart(t *testing.T) {
 func TestRestoreStopsIfQuorumReturnsAtThePrompt(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
-		uncordon := func() { w.change(func() { w.volumes["etcd-1"].hasNoNode = false }) }
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		uncordon := func() { w.Change(func() { w.Volumes["etcd-1"].HasNoNode = false }) }
 		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: uncordon}, "restore "+oldSnapshot)
 		assert.ErrorContains(t, r.err, "regained its quorum")
 		w.wantNoChange()
@@ -93,13 +95,13 @@ func TestRestoreStopsIfQuorumReturnsAtThePrompt(t *testing.T) {
 func TestRestoreOfDamagedLogs(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-0": damagedVolume, "etcd-1": damagedVolume, "etcd-2": damagedVolume})
+		w.SetVolumes(map[string]volume{"etcd-0": damagedVolume, "etcd-1": damagedVolume, "etcd-2": damagedVolume})
 		assert.Contains(t, w.fails(restoreOldSnapshot), "kubectl etcdinit replace etcd-0")
 		for _, pod := range []string{"etcd-0", "etcd-1", "etcd-2"} {
 			w.succeeds("replace "+pod, "data-"+pod)
 		}
 		assert.Contains(t, w.succeeds("restore", "yes"), "to empty volumes")
-		assert.Empty(t, w.eventsLike("bootstrap"))
+		assert.Empty(t, w.EventsLike("bootstrap"))
 		w.wantHealthy("c2", snapshotRevision)
 	})
 }
@@ -108,40 +110,40 @@ func TestRestoreOfDamagedLogs(t *testing.T) {
 func TestRestoreToEmptyVolumesKeepsLateData(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-0": cordonedVolume, "etcd-1": {}, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-0": cordonedVolume, "etcd-1": {}, "etcd-2": {}})
 		assert.Contains(t, w.run(restoreOldSnapshot).text, "If its volume is lost, press Ctrl-C, run kubectl etcdinit replace etcd-0")
-		w.change(func() { w.volumes["etcd-0"].hasNoNode = false })
+		w.Change(func() { w.Volumes["etcd-0"].HasNoNode = false })
 		assert.Contains(t, w.fails(restoreOldSnapshot), "etcd-0 has not restored the snapshot")
-		assert.Empty(t, w.eventsLike("new cluster"))
+		assert.Empty(t, w.EventsLike("new cluster"))
 	})
 }
 
 func TestRepeatedRestoreAsksAndSavesAgain(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() { w.membersCannotReadBackups = true })
+		w.Change(func() { w.MembersCannotReadBackups = true })
 		w.fails(restoreOldSnapshot)
-		w.change(func() { w.membersCannotReadBackups = false })
+		w.Change(func() { w.MembersCannotReadBackups = false })
 		time.Sleep(time.Hour)
-		_, revision := w.write()
+		_, revision := w.Write()
 		assert.Contains(t, w.fails("restore", "no"), "The cluster has kept serving since this restore began")
 		assert.Contains(t, w.fails("restore --yes etcd-1-c1-r100.db"), "an unfinished restore of another snapshot")
 		assert.Contains(t, w.fails("recover --yes"), "has an unfinished restore")
-		w.change(func() { w.backupsAreFull = true })
+		w.Change(func() { w.BackupsAreFull = true })
 		assert.Contains(t, w.fails(restoreOldSnapshot), "since this restore began cannot be saved")
 		w.wantNoChange()
-		w.change(func() { w.backupsAreFull = false })
+		w.Change(func() { w.BackupsAreFull = false })
 		w.succeeds("restore", "yes")
 		w.wantHealthy("c2", snapshotRevision)
-		saved, _ := listing{Snapshots: w.snapshots}.highestRevision(oldCluster)
+		saved, _ := output.Listing{Snapshots: w.Snapshots}.HighestRevision(oldCluster)
 		assert.Equal(t, revision, saved.Revision)
 	})
 }
 
-// committedVolume has committed to a restore of oldSnapshot, which was then cancelled.
+// committedVolume has committed to a restore of OldSnapshot, which was then cancelled.
 func committedVolume() volume {
 	origin := object{"source": "/backup/" + oldSnapshot, "rebirth": object{"of": object{"clusterID": oldCluster}}}
-	return volume{cluster: oldCluster, revision: clusterRevision, commit: &volume{revision: snapshotRevision, origin: origin}}
+	return volume{Cluster: oldCluster, Revision: clusterRevision, Commit: &volume{Revision: snapshotRevision, Origin: origin}}
 }
 
 // These are the three cases of "If a member has already committed" in docs/recovery.md.
@@ -149,8 +151,8 @@ func TestMemberHasCommitted(t *testing.T) {
 	t.Parallel()
 	t.Run("the old cluster is serving", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.setVolumes(map[string]volume{"etcd-2": committedVolume()})
-			_, revision := w.write()
+			w.SetVolumes(map[string]volume{"etcd-2": committedVolume()})
+			_, revision := w.Write()
 			assert.Contains(t, w.succeeds("status"), "kubectl etcdinit replace etcd-2")
 			assert.Contains(t, w.fails(restoreOldSnapshot, "etcd-2"), "hint: run kubectl etcdinit replace etcd-2")
 			w.wantNoChange()
@@ -160,9 +162,9 @@ func TestMemberHasCommitted(t *testing.T) {
 	})
 	t.Run("it served, and then lost its quorum", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.setVolumes(map[string]volume{"etcd-2": committedVolume()})
-			_, revision := w.write()
-			w.setVolumes(map[string]volume{"etcd-1": {}})
+			w.SetVolumes(map[string]volume{"etcd-2": committedVolume()})
+			_, revision := w.Write()
+			w.SetVolumes(map[string]volume{"etcd-1": {}})
 			assert.Contains(t, w.fails(restoreOldSnapshot, "yes"), "If the cluster has had a quorum since then")
 			w.wantNoChange()
 			assert.Contains(t, w.fails("recover --yes"), "if the cluster has served since etcd-2 committed, run kubectl etcdinit replace etcd-2")
@@ -173,9 +175,9 @@ func TestMemberHasCommitted(t *testing.T) {
 	})
 	t.Run("it has had no quorum since", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			w.setVolumes(map[string]volume{"etcd-1": committedVolume(), "etcd-2": committedVolume()})
+			w.SetVolumes(map[string]volume{"etcd-1": committedVolume(), "etcd-2": committedVolume()})
 			var other string
-			w.change(func() { other = w.addSnapshot(oldCluster, 60) })
+			w.Change(func() { other = w.AddSnapshot(oldCluster, 60) })
 			assert.Contains(t, w.fails("restore --yes "+other, "etcd-1"), "has committed to restoring another snapshot, "+oldSnapshot)
 			w.succeeds(restoreOldSnapshot, "etcd-1")
 			w.wantHealthy("c2", snapshotRevision)
@@ -183,54 +185,26 @@ func TestMemberHasCommitted(t *testing.T) {
 	})
 }
 
-func TestUnfinishedRequestIsRenewedOnlyByName(t *testing.T) {
-	t.Parallel()
-	now := time.Now()
-	for age, wantName := range map[time.Duration]string{time.Minute: "", time.Hour: "etcd-0"} {
-		unfinished := task{container: restoreContainer, oldCluster: "a1", requestedAt: now.Add(-age).UTC().Format(time.RFC3339)}
-		disks := []disk{{pod: "etcd-0", Kind: diskValid, Rebirth: "/data/.etcdinit-rebirth"}, {pod: "etcd-1", Kind: diskValid, ClusterID: "b2"}}
-		noCommand := func(...string) string { return "" }
-		facts := &restoreFacts{unfinished: unfinished, disks: disks, runningCluster: "b2", now: now, commandLine: noCommand}
-		planned, q, err := planRestore(facts)
-		require.NoError(t, err)
-		assert.Equal(t, wantName, q.name)
-		assert.Equal(t, "a1", planned.oldCluster, "b2 may be the cluster that the restore has created")
-	}
-}
-
 func TestRestoreWarnsOfPruning(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() {
+		w.Change(func() {
 			for range 22 {
-				w.addSnapshot(oldCluster, clusterRevision)
+				w.AddSnapshot(oldCluster, clusterRevision)
 			}
 		})
 		text := w.fails("restore " + oldSnapshot)
 		assert.Contains(t, text, "could prune")
 		assert.Contains(t, text, "To protect it, answer no, copy it to "+oldSnapshot+".keep")
-		w.change(func() { w.cronJobs[0].Spec.Suspend = new(true) })
+		w.Change(func() { w.CronJobs[0].Spec.Suspend = new(true) })
 		assert.NotContains(t, w.fails("restore "+oldSnapshot), "could prune")
 	})
-}
-
-func TestCouldPrune(t *testing.T) {
-	t.Parallel()
-	now := time.Now()
-	chosen := snapshotFile{Name: "chosen", Time: now.Add(-48 * time.Hour)}
-	files := listing{Snapshots: []snapshotFile{{Name: "older"}, chosen, {Name: "newer"}}, OtherFiles: []snapshotFile{{Name: "other"}}}
-	assert.False(t, retention{}.couldPrune(files, chosen, now))
-	assert.False(t, retention{keep: 4}.couldPrune(files, chosen, now))
-	assert.True(t, retention{keep: 3}.couldPrune(files, chosen, now))
-	assert.False(t, retention{keep: 1}.couldPrune(files, files.OtherFiles[0], now))
-	assert.False(t, retention{keep: 1, keepFor: parseDays("7d")}.couldPrune(files, chosen, now))
-	assert.True(t, retention{keepFor: parseDays("2d1h")}.couldPrune(files, chosen, now))
 }
 
 func TestRestoreNeedsSharedBackupVolume(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() { w.claims["backup"].Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce} })
+		w.Change(func() { w.Claims["backup"].Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce} })
 		assert.Contains(t, w.fails(restoreOldSnapshot), "is not ReadWriteMany")
 		w.wantNoChange()
 	})
@@ -239,11 +213,11 @@ func TestRestoreNeedsSharedBackupVolume(t *testing.T) {
 func TestRestoreStopsIfTaskIsRemoved(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": {}})
 		time.AfterFunc(time.Minute, func() {
-			w.locked(func() {
-				w.set.Spec = *w.original.DeepCopy()
-				w.set.Generation++
+			w.Locked(func() {
+				w.Set.Spec = *w.original.DeepCopy()
+				w.Set.Generation++
 			})
 		})
 		assert.Contains(t, w.fails(restoreOldSnapshot), "something else has changed or removed this procedure")
@@ -256,9 +230,9 @@ func TestRestoringTheSameSnapshotAgainNeedsAName(t *testing.T) {
 	for _, members := range []int32{1, 3} {
 		inWorldOf(t, members, func(t *testing.T, w *world) {
 			w.succeeds(restoreOldSnapshot)
-			w.change(func() {})
-			w.change(func() {})
-			_, revision := w.write()
+			w.Change(func() {})
+			w.Change(func() {})
+			_, revision := w.Write()
 			assert.Contains(t, w.fails(restoreOldSnapshot), "The previous restore used the same snapshot")
 			w.wantNoChange()
 			w.wantHealthy("c2", revision)
@@ -273,9 +247,9 @@ func TestRestoringTheSameSnapshotAgainNeedsAName(t *testing.T) {
 func TestRestoreFinishesAtThePrompt(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {hasNoNode: true}, "etcd-2": {}})
+		w.SetVolumes(map[string]volume{"etcd-1": {HasNoNode: true}, "etcd-2": {}})
 		w.killOnEvent(restoreOldSnapshot, "create etcd-0")
-		uncordon := func() { w.change(func() { w.volumes["etcd-1"].hasNoNode = false }) }
+		uncordon := func() { w.Change(func() { w.Volumes["etcd-1"].HasNoNode = false }) }
 		r := w.runAs(user{answers: []string{"yes"}, beforeAnswer: uncordon}, "restore")
 		require.NoError(t, r.err)
 		assert.Contains(t, r.text, "The data has already been replaced")
@@ -286,31 +260,12 @@ func TestRestoreFinishesAtThePrompt(t *testing.T) {
 func TestRestoreRetriesAuthentication(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.change(func() { w.rootPasswordDiffers = true })
+		w.Change(func() { w.RootPasswordDiffers = true })
 		assert.NotContains(t, w.fails(restoreOldSnapshot), "start the clients")
-		w.change(func() { w.rootPasswordDiffers = false })
+		w.Change(func() { w.RootPasswordDiffers = false })
 		assert.Contains(t, w.succeeds("restore"), "start the clients")
-		assert.Equal(t, []string{"enable authentication", "save c2"}, w.eventsLike("enable", "save"))
+		assert.Equal(t, []string{"enable authentication", "save c2"}, w.EventsLike("enable", "save"))
 	})
-}
-
-func TestRetentionFromVariables(t *testing.T) {
-	t.Parallel()
-	fromSecret := []core.EnvFromSource{{SecretRef: &core.SecretEnvSource{}}}
-	for _, test := range []struct {
-		container core.Container
-		want      retention
-	}{
-		{container: core.Container{}, want: retention{}},
-		{container: core.Container{Env: []core.EnvVar{{Name: "ETCDINIT_KEEP", Value: "24"}}}, want: retention{keep: 24}},
-		{container: core.Container{Env: []core.EnvVar{{Name: "ETCDINIT_KEEP", ValueFrom: &core.EnvVarSource{}}}}, want: retention{keep: 1}},
-		{container: core.Container{EnvFrom: fromSecret}, want: retention{keep: 1}},
-		{container: core.Container{EnvFrom: fromSecret, Env: []core.EnvVar{{Name: "ETCDINIT_KEEP"}}}, want: retention{}},
-	} {
-		b := &backupJob{job: &job{cronJob: &batch.CronJob{}}}
-		b.template().Spec.Containers = []core.Container{test.container}
-		assert.Equal(t, test.want, new(cluster).readRetention(t.Context(), b))
-	}
 }
 
 // A cancel could start an empty cluster here, so it must not be the only way to another snapshot.
@@ -319,10 +274,10 @@ func TestRestoreToEmptyVolumesCanChangeItsSnapshot(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		loseAllVolumes(w)
 		var other string
-		w.change(func() { other, w.membersCannotReadBackups = w.addSnapshot(oldCluster, 60), true })
+		w.Change(func() { other, w.MembersCannotReadBackups = w.AddSnapshot(oldCluster, 60), true })
 		w.fails(restoreOldSnapshot)
 		assert.Contains(t, w.fails("restore --yes --cluster-id=c1 "+other), "restore "+other+" to empty volumes")
-		w.locked(func() { w.membersCannotReadBackups = false })
+		w.Locked(func() { w.MembersCannotReadBackups = false })
 		w.succeeds("restore --yes")
 		w.wantHealthy("c2", 60)
 	})
@@ -343,10 +298,10 @@ func TestSkipHashCheckAppliesToOneSnapshot(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		loseAllVolumes(w)
 		var other string
-		w.change(func() { other, w.membersCannotReadBackups = w.addSnapshot(oldCluster, 60), true })
+		w.Change(func() { other, w.MembersCannotReadBackups = w.AddSnapshot(oldCluster, 60), true })
 		skipsHashCheck := func(line string) (skips bool) {
 			w.fails(line)
-			w.locked(func() { skips = taskOf(&w.set.Spec.Template.Spec).skipHashCheck })
+			w.Locked(func() { skips = podspec.TaskOf(&w.Set.Spec.Template.Spec).SkipHashCheck })
 			return skips
 		}
 		assert.True(t, skipsHashCheck(restoreOldSnapshot+" --skip-hash-check"))

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -22,10 +21,10 @@ const (
 func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 	t.Parallel()
 	waitForOnePod := func(w *world) {
-		w.change(func() { w.volumes["etcd-1"].startDelay = 24 * time.Hour })
+		w.Change(func() { w.Volumes["etcd-1"].StartDelay = 24 * time.Hour })
 		w.killOnEvent(restoreOldSnapshot, "create etcd-1")
-		w.change(func() {})
-		w.onEvent("delete etcd-1", func() { w.volumes["etcd-1"].startDelay = 0 })
+		w.Change(func() {})
+		w.OnEvent("delete etcd-1", func() { w.Volumes["etcd-1"].StartDelay = 0 })
 	}
 	waitForOneEmptyPod := func(w *world) {
 		loseAllVolumes(w)
@@ -34,7 +33,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 	finishing := func(setUp func(*world)) func(*world) {
 		return func(w *world) {
 			setUp(w)
-			w.onEvent("template: ", func() { w.seedAll(volume{cluster: w.newClusterID(), revision: snapshotRevision}) })
+			w.OnEvent("template: ", func() { w.SeedAll(volume{Cluster: w.NewClusterID(), Revision: snapshotRevision}) })
 		}
 	}
 	for name, test := range map[string]struct {
@@ -46,14 +45,14 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 		"they finish just in time": {setUp: finishing(waitForOnePod), want: dataReplaced},
 		"there is no quorum":       {setUp: stuckRestore, want: dataRemains},
 		"no pod has restarted": {want: dataRemains, setUp: func(w *world) {
-			w.change(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+			w.Change(func() { w.Set.Spec.UpdateStrategy.Type = "OnDelete" })
 			w.killOnEvent(restoreOldSnapshot, "template: restore")
 		}},
 		"an earlier cancel was killed": {want: dataReplaced, setUp: func(w *world) {
 			finishing(waitForOnePod)(w)
-			w.locked(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+			w.Locked(func() { w.Set.Spec.UpdateStrategy.Type = "OnDelete" })
 			w.killOnEvent("cancel", "template: ")
-			w.locked(func() { w.dnsCacheExpiry = time.Time{} })
+			w.Locked(func() { w.DNSCacheExpiry = time.Time{} })
 		}},
 		"the volumes are still empty": {setUp: waitForOneEmptyPod, want: "no volume is known to have the old data"},
 		"no log can be read": {setUp: finishing(waitForOnePod), want: dataUnknown, send: func(w *world) roundTripper {
@@ -62,7 +61,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.locked(func() { w.dnsCacheExpiry = time.Now().Add(time.Hour) })
+				w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(time.Hour) })
 				test.setUp(w)
 				var u user
 				if test.send != nil {
@@ -90,12 +89,12 @@ func TestRecoverThatCannotCompare(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				w.loseQuorum()
-				w.change(func() { w.addSnapshot(oldCluster, 119) })
-				w.change(func() { w.backupsAreDown = test.isDown })
+				w.Change(func() { w.AddSnapshot(oldCluster, 119) })
+				w.Change(func() { w.BackupsAreDown = test.isDown })
 				r := w.runAs(user{send: w.failOnce(test.method, test.path)}, "recover --yes")
 				assert.ErrorContains(t, r.err, "if a snapshot of cluster c1 is above revision 100")
 				assert.NotContains(t, r.text, "start the clients")
-				assert.Empty(t, w.eventsLike("save"))
+				assert.Empty(t, w.EventsLike("save"))
 			})
 		})
 	}
@@ -109,8 +108,8 @@ func TestForgottenRestoreNamesNewerSnapshot(t *testing.T) {
 		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
 		time.Sleep(2 * time.Hour)
 		var newest string
-		w.change(func() { newest = w.addSnapshot(oldCluster, 900) })
-		w.change(func() { w.addSnapshot("ff", 5000) })
+		w.Change(func() { newest = w.AddSnapshot(oldCluster, 900) })
+		w.Change(func() { w.AddSnapshot("ff", 5000) })
 		assert.Contains(t, w.fails("restore", "no"), "run kubectl etcdinit cancel -n db, and then kubectl etcdinit restore "+newest)
 		loseAllVolumes(w)
 		assert.Contains(t, w.fails("restore", "no"), "answer no, and run kubectl etcdinit restore "+newest)
@@ -123,12 +122,12 @@ func TestReplaceOfUnreadDataOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	for name, setUp := range map[string]func(*world){
 		"it has refused": func(w *world) {
-			w.change(func() { w.checksPeers = true })
-			w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000}})
+			w.Change(func() { w.ChecksPeers = true })
+			w.SetVolumes(map[string]volume{"etcd-2": {Cluster: "ff", Revision: 5000}})
 			w.powerOff("etcd-2")
 		},
 		"etcd crashes": func(w *world) {
-			w.setVolumes(map[string]volume{"etcd-2": {cluster: "ff", revision: 5000, crashesEtcd: true}})
+			w.SetVolumes(map[string]volume{"etcd-2": {Cluster: "ff", Revision: 5000, CrashesEtcd: true}})
 		},
 	} {
 		for _, request := range [][2]string{{http.MethodPatch, "/etcd-2/ephemeralcontainers"}, {http.MethodGet, "/etcd-2/log"}} {
@@ -150,12 +149,12 @@ func TestConcurrentReplacementsKeepTheQuorum(t *testing.T) {
 		for _, gap := range []time.Duration{0, 15 * time.Millisecond, 100 * time.Millisecond, 700 * time.Millisecond, 2 * time.Second} {
 			inWorldOf(t, members, func(t *testing.T, w *world) {
 				var commands sync.WaitGroup
-				for _, pod := range w.podNames() {
+				for _, pod := range w.PodNames() {
 					commands.Go(func() { w.runAs(user{send: w.withLatency(20 * time.Millisecond)}, "replace --yes "+pod) })
 					time.Sleep(gap)
 				}
 				commands.Wait()
-				w.locked(func() { assert.False(t, w.hasLostQuorum, "with a gap of %s: %q", gap, w.events) })
+				w.Locked(func() { assert.False(t, w.HasLostQuorum, "with a gap of %s: %q", gap, w.Events) })
 				w.wantHealthy(oldCluster, clusterRevision)
 				w.succeeds("replace --yes etcd-0")
 			})
@@ -189,7 +188,7 @@ func TestKilledReplace(t *testing.T) {
 	})
 	inWorld(t, func(_ *testing.T, w *world) {
 		killAfterMark(w)
-		w.change(func() { w.deletePod(w.pods["etcd-1"]) })
+		w.Change(func() { w.DeletePod(w.Pods["etcd-1"]) })
 		w.wantHealthy(oldCluster, clusterRevision)
 	})
 }
@@ -199,7 +198,7 @@ func TestReplaceStopsIfItsMarkIsLost(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		send := func(request *http.Request) (*http.Response, error) {
-			w.locked(func() { w.pods["etcd-1"].Annotations = nil })
+			w.Locked(func() { w.Pods["etcd-1"].Annotations = nil })
 			return w.RoundTrip(request)
 		}
 		assert.ErrorContains(t, w.runAs(user{send: send}, "replace etcd-1 --yes").err, "etcd-1 has restarted during the check")
@@ -210,13 +209,13 @@ func TestReplaceStopsIfItsMarkIsLost(t *testing.T) {
 func TestReplaceBesideRestartingMember(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.setVolumes(map[string]volume{"etcd-1": {cluster: oldCluster, revision: clusterRevision, startDelay: time.Minute}})
+		w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, Revision: clusterRevision, StartDelay: time.Minute}})
 		text := w.fails("replace etcd-2 --yes")
 		assert.Contains(t, text, "etcd-1 is restarting, so wait")
 		assert.NotContains(t, text, "recover")
 
 		w.loseQuorum()
-		w.setVolumes(map[string]volume{"etcd-0": {cluster: oldCluster, revision: clusterRevision}})
+		w.SetVolumes(map[string]volume{"etcd-0": {Cluster: oldCluster, Revision: clusterRevision}})
 		assert.Contains(t, w.fails("replace etcd-2 --yes"), "kubectl etcdinit recover", "etcd-0 alone is no quorum")
 	})
 }
@@ -225,7 +224,7 @@ func TestProceduresWithQuotaForOneJob(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		require.NoError(t, w.runAs(user{send: w.withQuotaForOneJob()}, restoreOldSnapshot).err)
-		assert.Equal(t, []string{"save c1", "save c2"}, w.eventsLike("save"))
+		assert.Equal(t, []string{"save c1", "save c2"}, w.EventsLike("save"))
 		w.wantHealthy("c2", snapshotRevision)
 
 		full := w.refusing("/pods", http.StatusForbidden, "exceeded quota: q")
@@ -247,7 +246,7 @@ func TestHintsKeepTheirTarget(t *testing.T) {
 		assert.Contains(t, w.succeeds("status --server https://me:hunter2@other:6443"), "restore -n db --server https://other:6443")
 		assert.Contains(t, w.succeeds("status --cluster fake"), "restore -n db --cluster fake")
 		assert.Contains(t, w.fails("defrag"), "hint: add one; with the chart, set defrag.enabled=true")
-		w.change(func() { w.cronJobs[0].Name = "hourly" })
+		w.Change(func() { w.CronJobs[0].Name = "hourly" })
 		assert.Contains(t, w.fails("restore other.db --cronjob hourly"), "kubectl etcdinit snapshot list --cronjob hourly -n db")
 		w.loseQuorum()
 		assert.Contains(t, w.runAs(user{killAfterWrites: 1}, "recover --cronjob hourly").text, "kubectl etcdinit cancel -n db")
@@ -261,27 +260,10 @@ func TestVersion(t *testing.T) {
 	})
 }
 
-func TestProgressLines(t *testing.T) {
-	t.Parallel()
-	const wait = "waiting: the replacement of a lost disk to be safe"
-	for want, entry := range map[string]object{
-		wait:                        {"level": "info", "msg": wait, "seen": "no answer", "waited": "10s"},
-		wait + ": healthy for 4m":   {"level": "info", "msg": wait, "seen": "healthy for 4m; hint: restart etcd", "waited": "51s"},
-		"waiting: ready to restore": {"level": "info", "msg": "waiting: ready to restore: restart the other members"},
-		"in progress":               {"level": "info", "msg": "if this disk is lost: stop (42)"},
-		"the certificate expires":   {"level": "warn", "msg": "the certificate expires"},
-	} {
-		assert.Equal(t, want, parseOutput(logLine(entry)).lastMessage())
-		inConsoleFormat := fmt.Sprintf("2027-01-04T00:00:00Z\t%s\t%s\t%s", entry["level"], entry["msg"], logLine(entry))
-		assert.Equal(t, want, parseOutput(inConsoleFormat).lastMessage())
-	}
-	assert.Equal(t, "in progress", parseOutput("etcdinit: interrupted (terminated) while waiting\n").lastMessage())
-}
-
 func TestFailedCancelPromisesNothing(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.locked(func() { w.set.Spec.UpdateStrategy.Type = "OnDelete" })
+		w.Locked(func() { w.Set.Spec.UpdateStrategy.Type = "OnDelete" })
 		stuckRestore(w)
 		text := w.runAs(user{send: w.failOnce(http.MethodDelete, "/pods/etcd-0")}, "cancel").text
 		assert.Contains(t, text, dataUnknown)
@@ -294,12 +276,12 @@ func TestRecoverBesideCronJobWithAnotherName(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
-		w.change(func() { w.cronJobs[0].Name = "hourly" })
+		w.Change(func() { w.CronJobs[0].Name = "hourly" })
 		text := w.fails("recover --yes")
 		assert.Contains(t, text, "if the CronJob hourly belongs to this cluster, run kubectl etcdinit snapshot list --cronjob hourly")
 		assert.NotContains(t, text, "start the clients")
 
 		assert.Contains(t, w.succeeds("recover --cronjob hourly"), "start the clients")
-		assert.Equal(t, []string{"save c2"}, w.eventsLike("save"))
+		assert.Equal(t, []string{"save c2"}, w.EventsLike("save"))
 	})
 }

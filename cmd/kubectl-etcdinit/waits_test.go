@@ -13,13 +13,13 @@ import (
 func TestEveryWaitInEveryState(t *testing.T) {
 	t.Parallel()
 	restart := func(w *world, pod string) {
-		if p := w.pods[pod]; p != nil {
-			w.deletePod(p)
+		if p := w.Pods[pod]; p != nil {
+			w.DeletePod(p)
 		}
 	}
 	failWith := func(status int32) func(*world, string) {
 		return func(w *world, pod string) {
-			w.volumes[pod].failsWith = status
+			w.Volumes[pod].FailsWith = status
 			restart(w, pod)
 		}
 	}
@@ -33,23 +33,23 @@ func TestEveryWaitInEveryState(t *testing.T) {
 		"failing":    {enter: failWith(31)},
 		"killed":     {enter: failWith(137)},
 		"crashing": {enter: func(w *world, pod string) {
-			w.volumes[pod].crashesEtcd, w.newMembersCrash = true, true
+			w.Volumes[pod].CrashesEtcd, w.NewMembersCrash = true, true
 		}},
-		"unreachable": {enter: (*world).stopNode, advice: "--force"},
+		"unreachable": {enter: (*world).StopNode, advice: "--force"},
 		"unschedulable": {advice: "which is alive, but cordoned", enter: func(w *world, pod string) {
-			w.volumes[pod].hasNoNode = true
+			w.Volumes[pod].HasNoNode = true
 			restart(w, pod)
 		}},
 		"stuck terminating": {advice: "--force", enter: func(w *world, pod string) {
-			w.pods[pod].Finalizers = []string{"example.org/other"}
+			w.Pods[pod].Finalizers = []string{"example.org/other"}
 			restart(w, pod)
 		}},
 		"missing": {advice: "kubectl describe statefulset etcd", enter: func(w *world, pod string) {
-			w.rejectedPod = pod
+			w.RejectedPod = pod
 			restart(w, pod)
 		}},
 		"waiting": {advice: "kubectl describe pod", enter: func(w *world, pod string) {
-			w.volumes[pod].startDelay = 24 * time.Hour
+			w.Volumes[pod].StartDelay = 24 * time.Hour
 			restart(w, pod)
 		}},
 	}
@@ -73,14 +73,14 @@ func TestEveryWaitInEveryState(t *testing.T) {
 				t.Parallel()
 				inWorld(t, func(t *testing.T, w *world) {
 					wait.setUp(w)
-					w.onEvent(wait.event, func() {
+					w.OnEvent(wait.event, func() {
 						if name == "unreachable" {
-							w.pods[wait.pod].Spec.NodeName = w.nodeOf(wait.pod)
+							w.Pods[wait.pod].Spec.NodeName = w.NodeOf(wait.pod)
 						}
 						state.enter(w, wait.pod)
 					})
 					r := w.runAs(user{patience: 5 * time.Minute}, wait.line)
-					require.NotEmpty(t, w.eventsLike(wait.event))
+					require.NotEmpty(t, w.EventsLike(wait.event))
 					switch {
 					case r.wasInterrupted:
 						require.NotEmpty(t, state.advice, "the wait must end")
@@ -90,8 +90,8 @@ func TestEveryWaitInEveryState(t *testing.T) {
 					case r.err != nil:
 						assert.Contains(t, r.err.Error(), "\nhint: ")
 					}
-					assert.Empty(t, w.eventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
-					assert.Equal(t, strings.HasPrefix(wait.line, "replace"), len(w.eventsLike("delete PVC")) > 0)
+					assert.Empty(t, w.EventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
+					assert.Equal(t, strings.HasPrefix(wait.line, "replace"), len(w.EventsLike("delete PVC")) > 0)
 				})
 			})
 		}

@@ -75,11 +75,11 @@ func TestKubectlPluginConstants(t *testing.T) {
 	const phrase = "ready to restore"
 	facts := diagnosis.Facts{Plan: &seed.Plan{Restored: &seed.Content{}}, Recovery: &diagnosis.Recovery{Of: 1}}
 	assert.Contains(t, facts.ReadyInPlace(), phrase)
-	wantConstant("restore_steps.go", "readyToRestore", phrase)
-	wantConstant("cancel_outcome.go", "oldDataPrefix", seedfile.OldDataPrefix)
+	wantConstant("internal/restore/steps.go", "readyToRestore", phrase)
+	wantConstant("internal/task/fate.go", "oldDataPrefix", seedfile.OldDataPrefix)
 
 	newData, newWAL, err := seed.RebirthDirs("/data", "/wal")
 	require.NoError(t, err)
-	wantConstant("disk.go", "newDataDir", filepath.Base(newData))
+	wantConstant("internal/inspect/volume.go", "newDataDir", filepath.Base(newData))
 	assert.Equal(t, "/wal/"+filepath.Base(filepath.Dir(newData)), newWAL)
 }

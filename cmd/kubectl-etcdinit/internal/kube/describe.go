@@ -1,0 +1,85 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+)
+
+// Describe says in one line why a pod is not ready.
+func (c *Cluster) Describe(ctx context.Context, p *core.Pod) string {
+	force := c.Kubectl("delete", "pod", p.Name, "--force")
+	switch c.StateOf(ctx, p) {
+	case podstate.Missing:
+		return "the pod does not exist yet. If that lasts, run " + c.Kubectl("describe", "statefulset", c.Set.Name)
+	case podstate.Held:
+		return "cancel keeps it from restarting until etcd runs in the pods that have data"
+	case podstate.Unreachable:
+		return "its node " + p.Spec.NodeName + " does not respond. Only if that node is powered off, run " + force
+	case podstate.StuckTerminating:
+		return "the pod is still terminating. Only if its node " + p.Spec.NodeName + " is powered off, run " + force
+	case podstate.Terminating:
+		return "the pod is terminating"
+	case podstate.Ready:
+		return "ready"
+	case podstate.Unschedulable:
+		return "the pod cannot be scheduled: " + console.OneLine(podstate.Condition(p, core.PodScheduled).Message)
+	case podstate.Crashing:
+		etcd := podspec.FindStarter(&p.Spec).Etcd.Name
+		if podstate.LastRun(p, etcd) == nil {
+			return "etcd keeps crashing, and has just started again"
+		}
+		return "etcd keeps crashing: " + c.describeContainer(ctx, p, etcd)
+	default: // In the other states, the first container that is not ready shows the cause.
+	}
+	for _, status := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if text := c.describeContainer(ctx, p, status.Name); text != "" {
+			return text
+		}
+	}
+	return cmp.Or(console.OneLine(podstate.Condition(p, core.PodReady).Message), "the pod is starting")
+}
+
+// describeContainer returns "" if the container does not keep its pod from being ready.
+func (c *Cluster) describeContainer(ctx context.Context, p *core.Pod, container string) string {
+	status := podstate.ContainerStatus(p, container)
+	run := podstate.LastRun(p, container)
+	s := podspec.FindStarter(&p.Spec)
+	isInit := s != nil && !s.IsExec() && container == s.Container.Name
+	switch {
+	case status.Ready, podstate.HasSucceeded(p, container):
+		return ""
+	case run != nil:
+		return fmt.Sprintf("%s exited with status %d: %s", container, run.ExitCode, c.lastMessage(ctx, p, container))
+	case status.State.Waiting != nil:
+		return console.OneLine(container + " has not started: " + status.State.Waiting.Reason + " " + status.State.Waiting.Message)
+	case podspec.IsTaskName(container), isInit:
+		return container + ": " + c.lastMessage(ctx, p, container)
+	case s != nil && container == s.Container.Name:
+		// With exec, the log may end with any line of etcd, which seldom shows the cause.
+		if message := c.lastMessage(ctx, p, container); strings.HasPrefix(message, output.WaitPrefix) {
+			return container + ": " + message
+		}
+	}
+	return "the container " + container + " is not ready"
+}
+
+// describeStart says why a container is not running yet. The state of the pod's other containers is not the cause.
+func (c *Cluster) describeStart(ctx context.Context, p *core.Pod, container string) string {
+	if podstate.IsUnschedulable(p) {
+		return c.Describe(ctx, p)
+	}
+	if podstate.ContainerStatus(p, container).State.Waiting != nil {
+		return c.describeContainer(ctx, p, container)
+	}
+	return container + " has not started"
+}

@@ -1,0 +1,77 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+)
+
+const (
+	// jobStartLimit is how long a job's pod may take to start.
+	jobStartLimit = 5 * time.Minute
+	// quotaPatience is how long a job may wait for room in a ResourceQuota, which still counts the previous job for a moment.
+	quotaPatience = 30 * time.Second
+)
+
+// CronJobs returns all CronJobs in the namespace.
+func (c *Cluster) CronJobs(ctx context.Context) ([]batch.CronJob, error) {
+	list, err := c.client.BatchV1().CronJobs(c.Set.Namespace).List(ctx, meta.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return list.Items, nil
+}
+
+// ConfigMap returns a ConfigMap from which a job takes its settings.
+func (c *Cluster) ConfigMap(ctx context.Context, name string) (*core.ConfigMap, error) {
+	return c.client.CoreV1().ConfigMaps(c.Set.Namespace).Get(ctx, name, meta.GetOptions{})
+}
+
+// RunJob runs one of the CronJob's pods with other arguments. A failure of etcdinit is in the output's status.
+func (c *Cluster) RunJob(ctx context.Context, j *podspec.Job, args ...string) (output.Log, error) {
+	template := j.Template().DeepCopy()
+	pod := &core.Pod{ObjectMeta: meta.ObjectMeta{
+		GenerateName: j.CronJob.Name + "-", Labels: template.Labels, Annotations: template.Annotations,
+		// If the plugin is killed, the pod remains until the CronJob is deleted.
+		OwnerReferences: []meta.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: j.CronJob.Name, UID: j.CronJob.UID}},
+	}, Spec: template.Spec}
+	pod.Spec.RestartPolicy = core.RestartPolicyNever
+	container := &pod.Spec.Containers[j.Index]
+	container.Command = j.Program
+	container.Args = args
+	created, err := c.createPod(ctx, pod)
+	if err != nil {
+		return output.Log{}, fmt.Errorf("cannot create a pod of the CronJob %s: %w", j.CronJob.Name, err)
+	}
+	o, err := c.awaitExit(ctx, created, container.Name, time.Now().Add(jobStartLimit), false /* awaitsEtcd */)
+	j.LastNode = o.Node
+	if deleteErr := c.podClient().Delete(context.WithoutCancel(ctx), created.Name, meta.DeleteOptions{}); deleteErr != nil {
+		c.User.Warn("cannot delete the pod %s: %v", created.Name, deleteErr)
+	}
+	if err != nil {
+		return output.Log{}, fmt.Errorf("%s: %w", created.Name, err)
+	}
+	return o, nil
+}
+
+func (c *Cluster) createPod(ctx context.Context, pod *core.Pod) (created *core.Pod, err error) {
+	deadline := time.Now().Add(quotaPatience)
+	err = pollEverySecond(ctx, func() (bool, error) {
+		created, err = c.podClient().Create(ctx, pod, meta.CreateOptions{FieldManager: fieldManager})
+		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota") && time.Now().Before(deadline) {
+			c.User.ShowWait("the ResourceQuota", err.Error)
+			return false, nil
+		}
+		return true, err
+	})
+	return created, err
+}

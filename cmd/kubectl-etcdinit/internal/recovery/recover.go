@@ -1,0 +1,224 @@
+// Package recovery implements the command recover: a dry run, the recovery itself, and the comparison with the snapshots.
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/task"
+)
+
+// Options are the flags of recover.
+type Options struct {
+	CronJob string
+	Yes     bool
+}
+
+// command is one run of recover.
+type command struct {
+	cluster *kube.Cluster
+	user    *console.Console
+	runner  *task.Runner
+	options Options
+}
+
+// Run is the command recover.
+func Run(ctx context.Context, cluster *kube.Cluster, o Options) error {
+	c := &command{cluster: cluster, user: cluster.User, runner: task.NewRunner(cluster, o.Yes), options: o}
+	return c.recoverQuorum(ctx)
+}
+
+// recoverQuorum makes the checks, and plans again whenever volumes have been emptied.
+func (c *command) recoverQuorum(ctx context.Context) error {
+	if err := c.runner.CheckCanRun(ctx, podspec.RecoverContainer); err != nil {
+		return err
+	}
+	if c.options.CronJob != "" { // A wrong name would otherwise show only after the recovery.
+		if _, err := backup.Find(ctx, c.cluster, c.options.CronJob); err != nil {
+			return err
+		}
+	}
+	for {
+		if err := c.recoverOnce(ctx); !errors.Is(err, task.ErrVolumesEmptied) {
+			return err
+		}
+	}
+}
+
+// recoverOnce plans the recovery from the present state of the volumes, and carries it out.
+func (c *command) recoverOnce(ctx context.Context) error {
+	unfinished := c.cluster.Task()
+	result, err := c.runner.RecoveryResult(ctx, cmp.Or(unfinished, c.runner.RecentTask()))
+	switch {
+	case err != nil:
+		return err
+	case result != nil && !unfinished.Exists():
+		return c.reportRecentRecovery(ctx, result)
+	case result != nil:
+		c.user.Say("The data has already been recovered. Finishing the recovery.")
+		return c.completeRecovery(ctx, unfinished, result)
+	case c.cluster.MostPodsReady():
+		return c.recoverWithQuorum(ctx, unfinished)
+	}
+	disks, err := c.runner.InspectAll(ctx, c.cluster.Pods)
+	if err == nil {
+		disks, err = c.runner.ConfirmTerminatingClaims(ctx, disks)
+	}
+	if err != nil {
+		return err
+	}
+	confirmed, err := c.confirmRecovery(ctx, unfinished, disks)
+	if err != nil || !confirmed.Exists() {
+		return err
+	}
+	if result, err = c.runRecovery(ctx, confirmed); err != nil {
+		return err
+	}
+	return c.completeRecovery(ctx, confirmed, result)
+}
+
+// recoverWithQuorum ends a recovery, or refuses to begin one, while a cluster is serving whose data no recovery has made.
+func (c *command) recoverWithQuorum(ctx context.Context, unfinished podspec.Task) error {
+	if !unfinished.Exists() {
+		return console.WithHints("most pods are ready, so the cluster has a quorum. Nothing was changed",
+			"to see what to do instead, run "+c.cluster.CommandLine("status"))
+	}
+	report, err := inspect.Members(ctx, c.cluster, lists.Filter(c.cluster.Pods, podstate.IsReady)[0].Name)
+	if err != nil {
+		return console.WithHints(err.Error(), c.runner.FinishOrCancelHints()...)
+	}
+	if err := c.runner.Cancel(ctx, unfinished); err != nil {
+		return err
+	}
+	if unfinished.OldCluster == "" || unfinished.OldCluster == report.ClusterID {
+		c.user.Say("Cluster %s has a quorum, so it needs no recovery. Check that it has your keys.", report.ClusterID)
+		return nil
+	}
+	return console.WithHints(
+		"cluster "+report.ClusterID+" is running, but no pod shows that it was recovered from cluster "+unfinished.OldCluster,
+		"if it has started empty or with old data, keep the clients stopped, and run "+c.cluster.CommandLine("restore"))
+}
+
+// confirmRecovery puts a confirmed recovery into the StatefulSet, and returns it. It returns no task if none is needed.
+func (c *command) confirmRecovery(ctx context.Context, unfinished podspec.Task, disks []output.Disk) (podspec.Task, error) {
+	if unfinished.OldCluster != "" && c.mayHaveCommitted(ctx, unfinished, disks) {
+		return unfinished, nil
+	}
+	if committed, found := output.FindDisk(disks, func(d output.Disk) bool { return d.Commit.IsRecovery() }); found {
+		t := recoveryOf(committed.Commit.Rebirth.Of)
+		err := c.runner.Confirm(ctx, task.Question{
+			Action: "finish the recovery of cluster " + t.OldCluster + ", to which " + committed.Pod + " has committed",
+			Loss:   "writes that reached only the lost members",
+			Warnings: []string{
+				"Stop all clients first.",
+				"If the cluster has served since then, this recovery cannot finish. In that case, answer yes anyway, " +
+					"wait until all pods have restarted, and press Ctrl-C. Then run " + c.cluster.CommandLine("replace", committed.Pod) +
+					", and this command again.",
+			},
+		})
+		if err != nil {
+			return podspec.Task{}, err
+		}
+		return t, c.cluster.ReplaceTask(ctx, unfinished, c.cluster.Starter.RecoverAdditions(t))
+	}
+	if output.AllEmpty(disks) {
+		return podspec.Task{}, console.WithHints("all volumes are empty, so there is nothing to recover. Nothing was changed",
+			"check that the pods have the right PVCs", "if all data is lost, run "+c.cluster.CommandLine("restore"))
+	}
+	dryRun := podspec.Task{Container: podspec.RecoverContainer}
+	if err := c.cluster.ReplaceTask(ctx, unfinished, c.cluster.Starter.RecoverAdditions(dryRun)); err != nil {
+		return podspec.Task{}, err
+	}
+	remains, warnings, err := c.surveyDisks(ctx, dryRun, disks)
+	if err != nil {
+		return podspec.Task{}, err
+	}
+	return c.confirmSurvey(ctx, dryRun, remains, warnings)
+}
+
+// mayHaveCommitted reports whether a confirmed recovery may be too far along for another dry run. Otherwise
+// the dry run is repeated, because the volumes may have changed since the confirmation.
+func (c *command) mayHaveCommitted(ctx context.Context, t podspec.Task, disks []output.Disk) bool {
+	showsCommit := func(d output.Disk) bool {
+		if d.Kind == output.DiskInUse {
+			return inspect.RunningClusterID(ctx, c.cluster, []output.Disk{d}) != t.OldCluster
+		}
+		return d.IsUnread() || d.HasCommitted() || d.IsRecoveredFrom(t.OldCluster)
+	}
+	if slices.ContainsFunc(disks, showsCommit) || c.cluster.Refresh(ctx) != nil {
+		return true
+	}
+	// The pods have gone on since their volumes were inspected, and one that is still running the task can commit at any moment.
+	isUnderWay := func(p *core.Pod) bool {
+		return podspec.TaskOf(&p.Spec) == t && !hasInspected(p) && podstate.Failure(p) == 0
+	}
+	result, err := c.runner.RecoveryResult(ctx, t)
+	return result != nil || err != nil || slices.ContainsFunc(c.cluster.Pods, isUnderWay)
+}
+
+// recoveryOf returns the task that recovers the log, or a newer one of the same cluster.
+func recoveryOf(log output.LogPosition) podspec.Task {
+	return podspec.Task{Container: podspec.RecoverContainer, OldCluster: log.ClusterID, AtLeast: fmt.Sprintf("%d/%d", log.Term, log.Index)}
+}
+
+func hasInspected(p *core.Pod) bool { return podstate.HasSucceeded(p, podspec.InspectContainer) }
+
+// runRecovery restarts all pods with the confirmed task, and returns the recovered data.
+func (c *command) runRecovery(ctx context.Context, t podspec.Task) (*output.MemberData, error) {
+	isDone := func(p *core.Pod) (bool, error) { return hasInspected(p), nil }
+	mustRepeat := func(p *core.Pod) bool {
+		// Until all pods have started, each is using up its time limit.
+		allHaveStarted := len(lists.Filter(c.cluster.Pods, podstate.HasStartedTask)) == len(c.cluster.Pods)
+		return hasInspected(p) || podstate.HasStartedTask(p) && !allHaveStarted
+	}
+	stage := task.Stage{Task: t, Pods: c.cluster.Pods, MustRepeat: mustRepeat, OffersLostVolumes: true, IsDone: isDone}
+	if err := c.runner.Follow(ctx, stage); err != nil {
+		return nil, err
+	}
+	if result, err := c.runner.RecoveryResult(ctx, t); result != nil || err != nil {
+		return result, err
+	}
+	lines := []string{"no pod was recovered\n"}
+	for _, p := range c.cluster.Pods {
+		var answer output.Rescue
+		if _, found, _ := c.runner.ReadResult(ctx, p, podspec.RecoverContainer, &answer); found {
+			lines = append(lines, "  "+p.Name+": "+answer.SkipReason())
+		}
+	}
+	return nil, console.WithHints(strings.Join(lines, "\n"), "run the command again", "to give up, run "+c.cluster.CommandLine("cancel"))
+}
+
+// completeRecovery waits for the new cluster, saves a snapshot unless an old one is newer, and finishes.
+func (c *command) completeRecovery(ctx context.Context, t podspec.Task, result *output.MemberData) error {
+	c.user.Say("Recovered cluster %s as the new cluster %s.", t.OldCluster, result.ClusterID)
+	c.user.Say("The recovered data has revision %d.", result.Restored.Revision)
+	if err := c.runner.AwaitReady(ctx, t); err != nil {
+		return err
+	}
+	return c.runner.Finish(ctx, t, c.compareAndSave(ctx, t.OldCluster, result.Restored))
+}
+
+// reportRecentRecovery repeats the outcome of a recovery whose command was interrupted after its last change.
+func (c *command) reportRecentRecovery(ctx context.Context, result *output.MemberData) error {
+	c.user.Say("The quorum was just recovered, as the new cluster %s, so nothing was changed.", result.ClusterID)
+	c.user.Say("The recovered data has revision %d.", result.Restored.Revision)
+	if err := c.compareAndSave(ctx, c.runner.RecentTask().OldCluster, result.Restored); err != nil {
+		return err
+	}
+	c.user.Say("Check your keys, and start the clients.")
+	return nil
+}

@@ -1,0 +1,82 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+)
+
+// joinAttempts allows for the pod's own etcdinit, which may be using the data directory or the peer port.
+const joinAttempts = 5
+
+// join makes the pod's member a voter. isOutgoing selects the pod that was just deleted.
+func (c *command) join(ctx context.Context, pod string, isOutgoing func(*core.Pod) bool) error {
+	// With --if-running=replace, the pod joins by itself. Otherwise it refuses to start.
+	hasRefused := false
+	err := c.cluster.Poll(ctx, func() (bool, error) {
+		p := c.cluster.Pod(pod)
+		if isOutgoing(p) {
+			c.runner.ShowWaitForPod(ctx, p)
+			return false, nil
+		}
+		state := c.cluster.StateOf(ctx, p)
+		hasRefused = state == podstate.Refused && podstate.Failure(p) == output.StatusUnsafe
+		if hasRefused || state == podstate.Ready || podstate.RunsEtcd(p, state) {
+			return true, nil
+		}
+		return false, c.runner.KeepWaitingFor(ctx, p)
+	})
+	if err != nil {
+		return err
+	}
+	if hasRefused {
+		c.user.Say("Adding %s to the cluster as a learner.", pod)
+		if err := c.runJoinStep(ctx, pod, "init"); err != nil {
+			return err
+		}
+	}
+	if err := c.runJoinStep(ctx, pod, "promote", "--wait"); err != nil {
+		return err
+	}
+	err = c.cluster.Poll(ctx, func() (bool, error) {
+		if podstate.IsReady(c.cluster.Pod(pod)) {
+			return true, nil
+		}
+		return false, c.runner.KeepWaitingFor(ctx, c.cluster.Pod(pod))
+	})
+	if err != nil {
+		return err
+	}
+	c.runner.WarnOfSharedNode()
+	c.user.Say("%s is a voting member.", pod)
+	if t := c.cluster.Task(); t.Exists() {
+		c.user.Say("The StatefulSet still has an unfinished %s. To finish it, run %s.", t.Command(), c.cluster.CommandLine(t.Command()))
+	}
+	return nil
+}
+
+// runJoinStep runs init or promote in the pod, with the permission to replace its old member at once.
+func (c *command) runJoinStep(ctx context.Context, pod string, command ...string) error {
+	allowReplacing := func(container *core.Container) {
+		podspec.SetSetting(container, "if-running", "replace")
+		podspec.SetSetting(container, "replace-after", "0s")
+		podspec.SetSetting(container, "timeout", "0")
+	}
+	for attempt := 1; ; attempt++ {
+		o, err := c.cluster.RunInPod(ctx, pod, kube.PodCommand{Args: command, Adjust: allowReplacing, AwaitsEtcd: command[0] == "promote"})
+		if err == nil && o.Status.IsRetryable() && attempt < joinAttempts {
+			continue
+		}
+		if err = cmp.Or(err, o.Err()); err != nil {
+			return console.WithHints(pod+" has not joined: "+err.Error(), "fix the cause, and run the command again")
+		}
+		return nil
+	}
+}

@@ -1,0 +1,119 @@
+// Package replace implements the command replace. planReplacement chooses the question, and quorum.go has the checks
+// that precede the deletion.
+package replace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/task"
+)
+
+// Options are the argument and the flags of replace.
+type Options struct {
+	Pod string
+	Yes bool
+}
+
+// command is one run of replace.
+type command struct {
+	cluster *kube.Cluster
+	user    *console.Console
+	runner  *task.Runner
+	options Options
+}
+
+// Run is the command replace.
+func Run(ctx context.Context, cluster *kube.Cluster, o Options) error {
+	c := &command{cluster: cluster, user: cluster.User, runner: task.NewRunner(cluster, o.Yes), options: o}
+	return c.replace(ctx)
+}
+
+// replace never changes the pod template, because the rollout could stop a healthy member while this one is down.
+func (c *command) replace(ctx context.Context) error {
+	name := strings.TrimPrefix(c.options.Pod, "pod/")
+	if !slices.ContainsFunc(c.cluster.Pods, func(p *core.Pod) bool { return p.Name == name }) {
+		return fmt.Errorf("%q is not a pod of the StatefulSet %s", name, c.cluster.Set.Name)
+	}
+	problems := slices.Concat(podspec.RestartProblems(c.cluster.Set), c.cluster.Starter.EphemeralProblems())
+	if err := cmp.Or(c.runner.UnsupportedError("replace", problems), c.runner.CheckCanConfirm()); err != nil {
+		return err
+	}
+	if err := c.cluster.CheckPermissions(ctx, kube.ReplacePermissions()); err != nil {
+		return err
+	}
+	report, err := c.checkOthers(ctx, name)
+	switch {
+	case err == nil:
+		return c.replaceMember(ctx, name, report)
+	case c.cluster.Task().Exists() && ctx.Err() == nil:
+		return c.emptyVolumeDuringTask(ctx, name)
+	}
+	return c.withoutQuorumError(ctx, name, err)
+}
+
+// restartEmptyPod restarts a pod that has failed, if the other members still have a quorum. One that has not failed is
+// already waiting to join, and a restart would begin that wait again.
+func (c *command) restartEmptyPod(ctx context.Context, pod string) (hasRestarted bool, err error) {
+	if _, err := c.checkOthers(ctx, pod); err != nil {
+		return false, c.withoutQuorumError(ctx, pod, err)
+	}
+	p := c.cluster.Pod(pod)
+	if podstate.Failure(p) == 0 && !podstate.IsHeld(p) {
+		return false, nil
+	}
+	return true, c.cluster.DeletePod(ctx, p)
+}
+
+// replaceMember replaces a member while the others have a quorum. It skips the steps that an interrupted run has done.
+func (c *command) replaceMember(ctx context.Context, pod string, report inspect.Report) error {
+	claims, d, err := c.runner.InspectClaims(ctx, pod)
+	if err != nil {
+		return err
+	}
+	plan := planReplacement(&replaceFacts{pod: c.cluster.Pod(pod), disk: d, claims: claims, report: report})
+	deletesVolume := len(plan.claims) > 0
+	if deletesVolume && podstate.IsUnschedulable(c.cluster.Pod(pod)) {
+		plan.question.Warnings = append(plan.question.Warnings, inspect.LocateVolumes(ctx, c.cluster, claims).Text)
+	}
+	if err := c.runner.Confirm(ctx, plan.question); err != nil {
+		return err
+	}
+	hasRestarted := true
+	if deletesVolume {
+		err = c.deleteWithQuorum(ctx, d, plan)
+	} else {
+		hasRestarted, err = c.restartEmptyPod(ctx, pod)
+	}
+	if err != nil {
+		return err
+	}
+	if t := c.cluster.Task(); t.Container == podspec.RestoreContainer && t.OldCluster == report.ClusterID {
+		return c.reportEmptied(pod) // The new pod waits for the restore, and cannot join.
+	}
+	old := c.cluster.Pod(pod)
+	return c.join(ctx, pod, func(p *core.Pod) bool { return hasRestarted && p.UID == old.UID })
+}
+
+// emptyVolumeDuringTask is the command replace without a quorum.
+func (c *command) emptyVolumeDuringTask(ctx context.Context, pod string) error {
+	if err := c.runner.EmptyVolume(ctx, pod, func() error { return nil }); err != nil {
+		return err
+	}
+	return c.reportEmptied(pod)
+}
+
+func (c *command) reportEmptied(pod string) error {
+	c.user.Say("%s has an empty volume. To continue, run %s.", pod, c.cluster.CommandLine(c.cluster.Task().Command()))
+	return nil
+}

@@ -1,0 +1,83 @@
+package task
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+)
+
+// volumeHistory is what one command has learned about a pod's volume.
+type volumeHistory struct {
+	wasRead    bool // by an inspection, or by the pod's task
+	wasOffered bool // for deletion. The command asks only once.
+	wasEmptied bool
+	checkedAt  time.Time // whether its node is alive
+}
+
+func (r *Runner) historyOf(pod string) *volumeHistory {
+	if r.volumes[pod] == nil {
+		r.volumes[pod] = &volumeHistory{}
+	}
+	return r.volumes[pod]
+}
+
+// HasEmptied reports whether this command has deleted the pod's lost volume.
+func (r *Runner) HasEmptied(pod string) bool { return r.historyOf(pod).wasEmptied }
+
+// InspectAll inspects the volumes of the pods at the same time, and then refreshes the cluster.
+func (r *Runner) InspectAll(ctx context.Context, pods []*core.Pod) ([]output.Disk, error) {
+	disks := make([]output.Disk, len(pods))
+	var running sync.WaitGroup
+	for i, p := range pods {
+		running.Go(func() { disks[i] = inspect.Volume(ctx, r.cluster, p) })
+	}
+	running.Wait()
+	for _, d := range lists.Filter(disks, func(d output.Disk) bool { return !d.IsUnread() }) {
+		r.historyOf(d.Pod).wasRead = true
+	}
+	return disks, r.cluster.Refresh(ctx)
+}
+
+// InspectClaims returns the pod's PVCs, and what they contain.
+func (r *Runner) InspectClaims(ctx context.Context, pod string) ([]*core.PersistentVolumeClaim, output.Disk, error) {
+	claims, err := r.cluster.ClaimsOf(ctx, pod)
+	if err != nil {
+		return nil, output.Disk{}, err
+	}
+	disks, err := r.InspectAll(ctx, []*core.Pod{r.cluster.Pod(pod)})
+	return claims, disks[0], err
+}
+
+// ConfirmTerminatingClaims asks before a restart completes the deletion of a volume that may have data,
+// as after an interrupted replace. It returns the disks as they are after the restart.
+func (r *Runner) ConfirmTerminatingClaims(ctx context.Context, disks []output.Disk) ([]output.Disk, error) {
+	disks = slices.Clone(disks)
+	for i, d := range disks {
+		claim, err := r.cluster.TerminatingClaim(ctx, d.Pod)
+		if err != nil {
+			return nil, err
+		}
+		if claim == "" || d.IsEmpty() || !podstate.IsLive(r.cluster.Pod(d.Pod)) {
+			continue
+		}
+		err = r.Confirm(ctx, Question{
+			Action: "restart " + d.Pod + ", which completes the deletion of its PVC " + claim, Loss: "all data in that PVC",
+			Warnings: []string{d.String() + ". The PVC may hold the last copy of some writes. To keep the data, answer no, and set " +
+				"persistentVolumeReclaimPolicy: Retain on its PersistentVolume."},
+			Name: claim, Noun: "PVC",
+		})
+		if err != nil {
+			return nil, err
+		}
+		disks[i] = output.Disk{Pod: d.Pod, Kind: output.DiskEmpty}
+	}
+	return disks, nil
+}
