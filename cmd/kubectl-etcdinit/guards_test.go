@@ -216,7 +216,7 @@ func TestRecoverAcceptsSnapshotOfTheSameRevision(t *testing.T) {
 		w.loseQuorum()
 		w.Change(func() { w.AddSnapshot(oldCluster, clusterRevision) })
 		assert.Contains(t, w.succeeds("recover --yes"), "the highest has revision 100")
-		assert.Contains(t, w.succeeds("recover --yes"), "The quorum was just recovered, as the new cluster c2, so nothing was changed")
+		assert.Contains(t, w.succeeds("recover --yes"), "The quorum was just recovered, as the new cluster c2, so it is not recovered again")
 	})
 }
 

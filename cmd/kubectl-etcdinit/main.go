@@ -17,15 +17,15 @@
 // # Packages
 //
 // commands.go declares the flags, and calls one function for each command. The packages are under internal.
-// Each may import only those in the rows below its own:
+// Each may import only those in the rows below its own, and the rows below kube make no requests:
 //
 //	status, replace, recovery, restore  one command each
 //	task                                asks, follows, finishes and cancels; empties a volume without a quorum
 //	inspect, backup                     run etcdinit in a member's pod; run the CronJobs' commands
 //	kube                                all requests to the API; only kube.Cluster.DeleteClaims deletes a PVC
-//	podstate                            pure: podstate.Classify decides a pod's state
-//	podspec                             pure: finds the starter, and derives tasks and other containers from it
-//	output                              pure: etcdinit's exit statuses, log and JSON
+//	podstate                            podstate.Classify decides a pod's state
+//	podspec                             finds the starter, and derives tasks and other containers from it
+//	output                              etcdinit's exit statuses, log and JSON
 //	console, lists                      the terminal; a filter for slices
 //
 // The tests in this directory run whole commands against the cluster in package simulation.

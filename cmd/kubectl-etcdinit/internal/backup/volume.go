@@ -1,17 +1,18 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
 // SharedClaimHint is the remedy for any SharedClaimError.
@@ -27,14 +28,39 @@ func (e *SharedClaimError) Error() string {
 	return console.WithHints(e.Cause+". Nothing was changed", append([]string{SharedClaimHint}, e.hints...)...).Error()
 }
 
+// PreferMembersNode makes the jobs run on the members' node, if they all share one. A volume that can move
+// then does so, and CheckSharedClaims does not mistake it for one that is tied to another node.
+func PreferMembersNode(c *kube.Cluster, b *podspec.BackupJob) {
+	nodes := nodesOf(c.Pods)
+	if len(nodes) != 1 {
+		return
+	}
+	spec := &b.Template().Spec
+	spec.Affinity = cmp.Or(spec.Affinity, &core.Affinity{})
+	spec.Affinity.NodeAffinity = cmp.Or(spec.Affinity.NodeAffinity, &core.NodeAffinity{})
+	preferred := &spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
+	byName := core.NodeSelectorRequirement{Key: meta.ObjectNameField, Operator: core.NodeSelectorOpIn, Values: nodes}
+	const highestWeight = 100
+	*preferred = append(*preferred, core.PreferredSchedulingTerm{
+		Weight: highestWeight, Preference: core.NodeSelectorTerm{MatchFields: []core.NodeSelectorRequirement{byName}},
+	})
+}
+
+// nodesOf returns each node on which one of the pods is scheduled.
+func nodesOf(pods []*core.Pod) (nodes []string) {
+	for _, p := range pods {
+		if p.Spec.NodeName != "" && !slices.Contains(nodes, p.Spec.NodeName) {
+			nodes = append(nodes, p.Spec.NodeName)
+		}
+	}
+	return nodes
+}
+
 // CheckSharedClaims fails if not all members can mount a PVC that a restore adds to their pods.
 func CheckSharedClaims(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) error {
 	volumes := c.Starter.RestoreAdditions(podspec.Task{Container: podspec.RestoreContainer}, b, c.Set.Spec.Template.Spec.Volumes).Volumes
 	jobNode := b.LastNode
-	nodes := map[string]bool{}
-	for _, p := range lists.Filter(c.Pods, func(p *core.Pod) bool { return p.Spec.NodeName != "" }) {
-		nodes[p.Spec.NodeName] = true
-	}
+	nodes := nodesOf(c.Pods)
 	for _, v := range lists.Filter(volumes, func(v core.Volume) bool { return v.PersistentVolumeClaim != nil }) {
 		claim, err := c.Claim(ctx, v.PersistentVolumeClaim.ClaimName)
 		if err != nil {
@@ -53,9 +79,8 @@ func CheckSharedClaims(ctx context.Context, c *kube.Cluster, b *podspec.BackupJo
 			}
 			continue
 		}
-		// Without access to volumes and nodes, only the job shows where the backups can be mounted. That is no proof, so it
-		// counts only if the survivors could be confused with pods that have lost their nodes.
-		if !fitsAnyNodes && jobNode != "" && len(nodes) > 0 && !nodes[jobNode] && slices.ContainsFunc(c.Pods, podstate.IsUnschedulable) {
+		// Without access to volumes and nodes, only the job shows where the backups can be mounted.
+		if !fitsAnyNodes && jobNode != "" && len(nodes) > 0 && !slices.Contains(nodes, jobNode) {
 			return &SharedClaimError{
 				Cause: "the PVC " + claim.Name + " was mounted on the node " + jobNode + ", where no member runs, and may be tied to that node",
 				hints: []string{"if it can move to another node, run the command as a user who may get persistentvolumes and list nodes"},

@@ -17,15 +17,6 @@ type Location struct {
 	Text string // full sentences
 	// MayBeLost is set if the volumes' node is not alive, or if the user is not allowed to find out.
 	MayBeLost bool
-	isZonal   bool
-}
-
-// Warning returns the text for a question about the volumes' deletion without a quorum.
-func (l Location) Warning() string {
-	if l.isZonal {
-		return l.Text + " Answer no unless the disk itself is permanently gone."
-	}
-	return l.Text + " Answer no unless the disk or the node is permanently gone."
 }
 
 // LocateVolumes describes the first of the PVCs that cannot be reached, or else the last one.
@@ -41,7 +32,7 @@ func LocateVolumes(ctx context.Context, c *kube.Cluster, claims []*core.Persiste
 		case err != nil:
 			return Location{Text: "Cannot find the node of its volume: " + console.OneLine(err.Error()) + "."}
 		case !place.IsReachable():
-			return Location{MayBeLost: !place.IsZonal(), isZonal: place.IsZonal(), Text: place.String()}
+			return Location{MayBeLost: !place.IsZonal(), Text: place.String()}
 		}
 		location.Text = place.String()
 	}

@@ -49,7 +49,7 @@ func (c *Cluster) ReadRecentLog(ctx context.Context, p *core.Pod, container stri
 	return c.ReadLog(ctx, p, container, recentLogLines)
 }
 
-// LastMessage returns the latest message in a container's log, or why that is unknown.
+// lastMessage returns the latest message in a container's log, or why that is unknown.
 func (c *Cluster) lastMessage(ctx context.Context, p *core.Pod, container string) string {
 	o, err := c.ReadRecentLog(ctx, p, container)
 	if err != nil {

@@ -214,7 +214,7 @@ func (c *command) completeRecovery(ctx context.Context, t podspec.Task, result *
 
 // reportRecentRecovery repeats the outcome of a recovery whose command was interrupted after its last change.
 func (c *command) reportRecentRecovery(ctx context.Context, result *output.MemberData) error {
-	c.user.Say("The quorum was just recovered, as the new cluster %s, so nothing was changed.", result.ClusterID)
+	c.user.Say("The quorum was just recovered, as the new cluster %s, so it is not recovered again.", result.ClusterID)
 	c.user.Say("The recovered data has revision %d.", result.Restored.Revision)
 	if err := c.compareAndSave(ctx, c.runner.RecentTask().OldCluster, result.Restored); err != nil {
 		return err

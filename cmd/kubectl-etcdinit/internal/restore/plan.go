@@ -130,7 +130,7 @@ func (f *restoreFacts) isInPlace() bool {
 	return f.givenCluster != "" || slices.ContainsFunc(f.disks, output.Disk.HasData)
 }
 
-// OldCluster returns the cluster whose data is discarded. A wrong ID is harmless, because the members then ignore the
+// oldCluster returns the cluster whose data is discarded. A wrong ID is harmless, because the members then ignore the
 // request. An unfinished restore keeps its ID, because the running cluster may be the one that it has created.
 func (f *restoreFacts) oldCluster() string {
 	var ofCommit, ofDisk, ofNewestSnapshot string

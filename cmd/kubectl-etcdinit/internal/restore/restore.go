@@ -70,6 +70,7 @@ func (c *command) restore(ctx context.Context) error {
 		c.user.Say("The data has already been replaced. Finishing the restore.")
 		return c.completeRestore(ctx, facts.unfinished, b, newCluster)
 	}
+	backup.PreferMembersNode(c.cluster, b)
 	if facts.files, err = backup.List(ctx, c.cluster, b); err != nil {
 		return err
 	}

@@ -209,7 +209,11 @@ func (p *Pod) setState(statuses *[]core.ContainerStatus, container string, o out
 func (w *Cluster) runJobPod(pod *core.Pod) *core.Pod {
 	pod.UID = w.newUID()
 	pod.Name = pod.GenerateName + string(pod.UID)
-	pod.Spec.NodeName = cmp.Or(w.BackupNode, "spare")
+	node := "spare"
+	if affinity := pod.Spec.Affinity; affinity != nil {
+		node = affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].Preference.MatchFields[0].Values[0]
+	}
+	pod.Spec.NodeName = cmp.Or(w.BackupNode, node)
 	p := &Pod{Pod: pod, logs: map[string]string{}, isJob: true}
 	w.Pods[pod.Name] = p
 	w.JobArgs = append(w.JobArgs, pod.Spec.Containers[0].Args)

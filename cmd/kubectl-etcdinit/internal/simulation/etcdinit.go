@@ -220,7 +220,7 @@ func (w *Cluster) runRescue(p *Pod, v *Volume) outcome {
 	return running("waiting: the other members")
 }
 
-// CanRestart reports whether the pods that have started have enough intact data for a quorum.
+// canRestart reports whether the pods that have started have enough intact data for a quorum.
 func (w *Cluster) canRestart() bool {
 	intact := lists.Filter(w.LivePods(), func(p *Pod) bool {
 		v := w.Volumes[p.Name]

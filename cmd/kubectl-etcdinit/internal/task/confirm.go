@@ -17,7 +17,7 @@ type Question struct {
 	Loss   string
 	// Warnings are full sentences.
 	Warnings []string
-	// name, if set, must be typed instead of yes, even with --yes. noun says what it names.
+	// Name, if set, must be typed instead of yes, even with --yes. Noun says what it names.
 	Name, Noun string
 }
 

@@ -35,7 +35,8 @@ func (r *Runner) EmptyVolume(ctx context.Context, pod string, callerCheck func()
 	}
 	q := LastCopyQuestion(before, claims, " without a quorum")
 	if podstate.IsUnschedulable(r.cluster.Pod(pod)) {
-		q.Warnings = append(q.Warnings, inspect.LocateVolumes(ctx, r.cluster, claims).Warning())
+		const advice = " Answer no unless the disk or, for a local disk, the node is permanently gone."
+		q.Warnings = append(q.Warnings, inspect.LocateVolumes(ctx, r.cluster, claims).Text+advice)
 	}
 	err = r.Confirm(ctx, q)
 	if err == nil {

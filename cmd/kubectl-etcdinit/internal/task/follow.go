@@ -17,7 +17,7 @@ type Stage struct {
 	Pods []*core.Pod
 	// MustRepeat selects pods that already have the task, but must run it again. It may be nil.
 	MustRepeat func(*core.Pod) bool
-	// OffersLostVolumes is set while no data has been replaced yet. follow may then return ErrVolumesEmptied.
+	// OffersLostVolumes is set while no data has been replaced yet. Follow may then return ErrVolumesEmptied.
 	OffersLostVolumes bool
 	// IsDone is called only for a reachable pod that has the task, and not again once it has returned true.
 	IsDone func(*core.Pod) (bool, error)
