@@ -46,10 +46,10 @@ func (w *world) withLatency(latency time.Duration) roundTripper {
 	}
 }
 
-// refusing returns a connection to an API server that refuses all requests whose path contains part.
+// refusing returns a connection to an API server that refuses all requests whose URL contains part.
 func (w *world) refusing(part string, code int, message string) roundTripper {
 	return func(request *http.Request) (*http.Response, error) {
-		if strings.Contains(request.URL.Path, part) {
+		if strings.Contains(request.URL.String(), part) {
 			return refusal(request, code, message), nil
 		}
 		return w.RoundTrip(request)
@@ -79,4 +79,23 @@ func refusal(request *http.Request, code int, message string) *http.Response {
 	}))
 	header := http.Header{"Content-Type": {"application/json"}}
 	return &http.Response{StatusCode: code, Header: header, Body: io.NopCloser(bytes.NewReader(status)), Request: request}
+}
+
+// slowly gives the pods the time to start between two requests.
+func slowly(send roundTripper) roundTripper {
+	return func(request *http.Request) (*http.Response, error) {
+		time.Sleep(2 * time.Second)
+		return send(request)
+	}
+}
+
+// before returns a connection that calls do just before the first request whose method and URL match the pattern.
+func (w *world) before(pattern string, do func()) roundTripper {
+	var hasCalled atomic.Bool
+	return func(request *http.Request) (*http.Response, error) {
+		if regexp.MustCompile(pattern).MatchString(request.Method+" "+request.URL.String()) && !hasCalled.Swap(true) {
+			do()
+		}
+		return w.RoundTrip(request)
+	}
 }

@@ -153,35 +153,47 @@ func TestUnreadableResultStopsRepeatedCommand(t *testing.T) {
 	}
 }
 
-// The user has confirmed a recovery, which then timed out because etcd-2 had no node.
+// timeOutRecovery confirms a recovery, which then times out because etcd-2 has no node.
+func timeOutRecovery(w *world) {
+	w.loseQuorum()
+	cordon := func() { w.Locked(func() { w.Volumes["etcd-2"].HasNoNode, w.FatalEvent = true, "create etcd-2" }) }
+	w.runAs(user{answers: []string{"yes"}, beforeAnswer: cordon}, "recover")
+	time.Sleep(4 * time.Minute)
+}
+
 func TestConfirmedRecoveryIsRepeated(t *testing.T) {
 	t.Parallel()
-	timeOut := func(w *world) {
-		w.loseQuorum()
-		cordon := func() { w.Locked(func() { w.Volumes["etcd-2"].HasNoNode, w.FatalEvent = true, "create etcd-2" }) }
-		w.runAs(user{answers: []string{"yes"}, beforeAnswer: cordon}, "recover")
-		time.Sleep(4 * time.Minute)
-	}
 	t.Run("a volume is still unread, and may have committed", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			timeOut(w)
+			timeOutRecovery(w)
 			w.OnEvent("delete etcd-0", func() { w.Volumes["etcd-2"].HasNoNode = false })
-			assert.NotContains(t, w.succeeds("recover"), "dry run")
+			text := w.succeeds("recover")
+			assert.NotContains(t, text, "dry run")
+			assert.NotContains(t, text, "Restarting etcd-2", "it has not used any of its time")
 			w.wantHealthy("c2", clusterRevision)
 		})
 	})
 	t.Run("no member has committed, so the user is asked again", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
-			timeOut(w)
+			timeOutRecovery(w)
 			w.Change(func() { w.Volumes["etcd-2"].HasNoNode, w.AnswersWithoutQuorum = false, true })
 			time.Sleep(4 * time.Minute)
 			assert.Contains(t, w.fails("recover", "no"), "Restarting all pods for a dry run")
 			assert.Empty(t, w.EventsLike("new cluster"))
 		})
 	})
+	t.Run("etcd does not say which cluster it runs", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			timeOutRecovery(w)
+			w.Change(func() { w.Volumes["etcd-2"].HasNoNode = false })
+			time.Sleep(4 * time.Minute)
+			assert.NotContains(t, w.succeeds("recover"), "dry run")
+			w.wantHealthy("c2", clusterRevision)
+		})
+	})
 	t.Run("the volume is lost after all", func(t *testing.T) {
 		inWorld(t, func(_ *testing.T, w *world) {
-			timeOut(w)
+			timeOutRecovery(w)
 			w.Change(func() { w.Volumes["etcd-2"].IsNodeDown = true })
 			w.succeeds("recover", "data-etcd-2", "yes")
 			w.wantHealthy("c2", clusterRevision)
@@ -398,25 +410,27 @@ func TestHungDiskIsUnread(t *testing.T) {
 	})
 }
 
+func useExec(w *world) {
+	w.Change(func() {
+		spec := &w.Set.Spec.Template.Spec
+		own := spec.InitContainers[0]
+		own.Name, own.Args = "etcd", []string{"exec", "--", "etcd", "--data-dir=/data/etcd"}
+		own.ReadinessProbe = &core.Probe{}
+		spec.InitContainers, spec.Containers = nil, []core.Container{own}
+		w.original = *w.Set.Spec.DeepCopy()
+	})
+	w.Change(func() {})
+}
+
 // With etcdinit exec, a running container may still be waiting to start etcd.
 func TestProceduresWithExec(t *testing.T) {
 	t.Parallel()
-	useExec := func(w *world) {
-		w.Change(func() {
-			spec := &w.Set.Spec.Template.Spec
-			own := spec.InitContainers[0]
-			own.Name, own.Args = "etcd", []string{"exec", "--", "etcd", "--data-dir=/data/etcd"}
-			own.ReadinessProbe = &core.Probe{}
-			spec.InitContainers, spec.Containers = nil, []core.Container{own}
-			w.original = *w.Set.Spec.DeepCopy()
-		})
-		w.Change(func() {})
-	}
 	inWorld(t, func(t *testing.T, w *world) {
 		useExec(w)
 		stuckRestore(w)
 		w.Locked(func() { w.Volumes["etcd-0"].StartDelay, w.Volumes["etcd-0"].ExecDelay = 0, time.Minute })
 		assert.Contains(t, w.succeeds("cancel"), dataRemains)
+		w.Locked(func() { assert.Less(t, len(w.Pods["etcd-0"].Spec.EphemeralContainers), 10) })
 		wantSurvivorFirst(t, w)
 	})
 	inWorld(t, func(_ *testing.T, w *world) {

@@ -112,12 +112,16 @@ func killAfterRecovery(w *world, restartsPods bool) {
 	w.killOnEvent("recover --yes", "new cluster")
 	w.Change(func() {})
 	if restartsPods {
-		w.Change(func() {
-			for _, p := range w.LivePods() {
-				w.DeletePod(p)
-			}
-		})
+		restartAll(w)
 	}
+}
+
+func restartAll(w *world) {
+	w.Change(func() {
+		for _, p := range w.LivePods() {
+			w.DeletePod(p)
+		}
+	})
 }
 
 func TestCancelAfterRecoveredPodsRestarted(t *testing.T) {

@@ -55,6 +55,53 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 			w.Locked(func() { w.DNSCacheExpiry = time.Time{} })
 		}},
 		"the volumes are still empty": {setUp: waitForOneEmptyPod, want: "no volume is known to have the old data"},
+		"they had finished": {want: dataReplaced, setUp: func(w *world) {
+			w.killOnEvent(restoreOldSnapshot, "new cluster")
+			w.Change(func() {})
+		}},
+		"they had recovered": {want: dataReplaced, setUp: func(w *world) {
+			w.loseQuorum()
+			killAfterRecovery(w, false /* restartsPods */)
+		}},
+		"a recovery has timed out": {setUp: timeOutRecovery, want: dataRemains},
+		"a missing pod proves nothing": {want: dataReplaced, setUp: func(w *world) {
+			finishing(waitForOnePod)(w)
+			w.Change(func() {
+				w.RejectedPod = "etcd-2"
+				w.DeletePod(w.Pods["etcd-2"])
+			})
+		}},
+		"a pod that cancel has restarted proves nothing": {want: dataUnknown, setUp: func(w *world) {
+			finishing(stuckRestore)(w)
+			w.killOnEvent("cancel", "etcd runs in etcd-0")
+		}},
+		"a volume that was empty proves nothing": {setUp: finishing(stuckRestore), want: dataUnknown, send: func(w *world) roundTripper {
+			return slowly(w.refusing("/etcd-0/log", http.StatusInternalServerError, "connection refused"))
+		}},
+		"empty volumes have got some data": {
+			want: dataUnknown, send: func(w *world) roundTripper { return slowly(w.RoundTrip) },
+			setUp: func(w *world) {
+				finishing(waitForOneEmptyPod)(w)
+				w.Locked(func() { w.DNSCacheExpiry = time.Time{} })
+			},
+		},
+		"an empty volume has got the snapshot": {want: dataReplaced, setUp: func(w *world) {
+			waitForOneEmptyPod(w)
+			w.Locked(func() {
+				*w.Volumes["etcd-0"] = volume{Cluster: "c2", Origin: object{"source": oldSnapshot}, FailsWith: 44}
+			})
+		}},
+		"an unread volume had data": {want: dataRemains, setUp: func(w *world) {
+			w.SetVolumes(map[string]volume{"etcd-0": cordonedVolume, "etcd-1": {}, "etcd-2": {}})
+			w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+			w.Change(func() { w.Volumes["etcd-0"].HasNoNode = false })
+		}},
+		"only the members can tell": {want: dataRemains, setUp: func(w *world) {
+			w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+			w.loseNodes("etcd-2")
+			w.killOnEvent("cancel", "template: ")
+			w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(30 * time.Second) })
+		}},
 		"no log can be read": {setUp: finishing(waitForOnePod), want: dataUnknown, send: func(w *world) roundTripper {
 			return w.refusing("/log", http.StatusInternalServerError, "connection refused")
 		}},
@@ -69,6 +116,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 				}
 				r := w.runAs(u, "cancel --yes")
 				require.NoError(t, r.err)
+				assert.False(t, r.wasInterrupted)
 				assert.Contains(t, r.text, test.want)
 			})
 		})

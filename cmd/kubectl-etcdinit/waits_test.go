@@ -89,6 +89,15 @@ func TestEveryWaitInEveryState(t *testing.T) {
 						assert.NoError(t, r.err)
 					case r.err != nil:
 						assert.Contains(t, r.err.Error(), "\nhint: ")
+						if state.advice == "" && !strings.HasPrefix(wait.line, "replace") {
+							assert.Equal(t, name != "killed", strings.Contains(r.err.Error(), "etcdinit replace"))
+						}
+					}
+					if wait.name == "the survivor" && name == "unschedulable" {
+						assert.Contains(t, r.text, "To go on without it")
+					}
+					if wait.name == "the new member" && name != "restarting" && name != "crashing" {
+						assert.NotContains(t, r.text, "Adding etcd-1")
 					}
 					assert.Empty(t, w.EventsLike("bootstrap", "delete PVC data-etcd-0", "delete PVC data-etcd-2"))
 					assert.Equal(t, strings.HasPrefix(wait.line, "replace"), len(w.EventsLike("delete PVC")) > 0)

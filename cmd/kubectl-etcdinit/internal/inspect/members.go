@@ -75,7 +75,7 @@ func Members(ctx context.Context, c *kube.Cluster, pod string) (report Report, e
 	default:
 		err = o.Decode(&report)
 	}
-	if err == nil && report.ClusterError != "" {
+	if report.ClusterError != "" {
 		err = errors.New(console.OneLine(report.ClusterError))
 	}
 	if err != nil {

@@ -47,3 +47,16 @@ func TestQuorumWithoutUnidentifiedMember(t *testing.T) {
 	assert.True(t, report.HasQuorumWithout(leaving, 2))
 	assert.False(t, report.HasQuorumWithout(leaving, 1), "only one other pod is ready")
 }
+
+func TestQuorumWithoutLeavingMembers(t *testing.T) {
+	t.Parallel()
+	pod := func(name string) *core.Pod {
+		spec := core.PodSpec{InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{}}}
+		return &core.Pod{ObjectMeta: meta.ObjectMeta{Name: name}, Spec: spec}
+	}
+	report := Report{Voters: 3, Members: []Member{{Name: "a", Role: "voter", Standing: "same"}, {Name: "b", Role: "voter", Standing: "same"}}}
+	assert.False(t, report.HasQuorumWithout([]*core.Pod{pod("a")}, 2))
+	assert.True(t, report.HasQuorumWithout([]*core.Pod{pod("stopped")}, 2), "neither a nor b can run in it")
+	assert.Equal(t, "a", report.MemberIn(pod("a")).Name)
+	assert.Zero(t, report.MemberIn(pod("c")))
+}

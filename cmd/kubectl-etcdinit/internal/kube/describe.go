@@ -36,7 +36,7 @@ func (c *Cluster) Describe(ctx context.Context, p *core.Pod) string {
 	case podstate.Crashing:
 		etcd := podspec.FindStarter(&p.Spec).Etcd.Name
 		if podstate.LastRun(p, etcd) == nil {
-			return "etcd keeps crashing, and has just started again"
+			return "etcd keeps crashing. To see why, run " + c.Kubectl("logs", p.Name, "-c", etcd, "--previous")
 		}
 		return "etcd keeps crashing: " + c.describeContainer(ctx, p, etcd)
 	default: // In the other states, the first container that is not ready shows the cause.

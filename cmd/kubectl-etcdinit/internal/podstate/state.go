@@ -87,7 +87,7 @@ func Classify(p *core.Pod, node Node, now time.Time) State {
 		return Refused
 	case etcdKeepsCrashing(p, now):
 		return Crashing
-	case status != 0 && !status.DependsOnOthers() && FailedContainer(p).RestartCount >= restartsUntilFailing:
+	case !status.DependsOnOthers() && FailedContainer(p).RestartCount >= restartsUntilFailing:
 		return KeepsFailing
 	case status == 0 && !hasRestartedContainer(p) && now.Sub(p.CreationTimestamp.Time) < restartTime+readinessDelay(p):
 		return Restarting

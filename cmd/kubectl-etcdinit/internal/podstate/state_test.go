@@ -2,6 +2,7 @@ package podstate
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -41,8 +42,14 @@ func TestClassify(t *testing.T) {
 			p.Status.ContainerStatuses[0].State.Running = &core.ContainerStateRunning{StartedAt: ago(d)}
 		}
 	}
-	afterLongRun := func(p *core.Pod) {
-		p.Status.ContainerStatuses[0].LastTerminationState.Terminated.StartedAt = ago(time.Hour)
+	ranFor := func(d time.Duration) change {
+		return func(p *core.Pod) {
+			p.Status.ContainerStatuses[0].LastTerminationState.Terminated.StartedAt = ago(time.Minute + d)
+		}
+	}
+	afterTask := func(p *core.Pod) {
+		succeeded := core.ContainerState{Terminated: &core.ContainerStateTerminated{}}
+		p.Status.InitContainerStatuses = []core.ContainerStatus{{Name: "etcdinit-task-inspect", State: succeeded}}
 	}
 	for name, test := range map[string]struct {
 		changes  []change
@@ -82,9 +89,9 @@ func TestClassify(t *testing.T) {
 		"between crashes":    {changes: []change{exited("etcd", 2, 2), runningFor(time.Second)}, want: Crashing},
 		"no longer crashing": {changes: []change{exited("etcd", 2, 2), runningFor(crashTime)}, want: Waiting, runsEtcd: true},
 		"after a reboot": {
-			changes: []change{exited("etcd", 255, 2), runningFor(time.Second), afterLongRun}, want: Waiting, runsEtcd: true,
+			changes: []change{exited("etcd", 255, 2), runningFor(time.Second), ranFor(time.Hour)}, want: Waiting, runsEtcd: true,
 		},
-		"stopped by a probe": {changes: []change{exited("etcd", 2, 9), afterLongRun}, want: Waiting},
+		"stopped by a probe": {changes: []change{exited("etcd", 2, 9), ranFor(time.Hour)}, want: Waiting},
 		"stopped cleanly":    {changes: []change{exited("etcd", 0, 9)}, want: Waiting},
 
 		"exec, crashing":      {changes: []change{inExecForm, exited("etcd", 2, 2)}, want: Crashing},
@@ -94,11 +101,13 @@ func TestClassify(t *testing.T) {
 		"exec, ready":         {changes: []change{inExecForm, slowProbe, ready}, want: Ready, runsEtcd: true},
 		"exec, without probe": {changes: []change{inExecForm, ready}, want: Ready},
 
-		"young":              {changes: []change{age(time.Minute)}, want: Restarting},
-		"young, retrying":    {changes: []change{age(0), exited("etcdinit", 42, 1), runningFor(0)}, want: Waiting},
-		"young, failed once": {changes: []change{age(0), exited("etcdinit", 31, 0)}, want: Waiting},
-		"no longer young":    {changes: []change{age(restartTime)}, want: Waiting},
-		"a slow probe":       {changes: []change{age(restartTime), slowProbe}, want: Restarting},
+		"young":                {changes: []change{age(time.Minute)}, want: Restarting},
+		"refused after a task": {changes: []change{exited("etcdinit", 44, 0), afterTask}, want: Refused},
+		"crashes slowly":       {changes: []change{exited("etcd", 2, 2), ranFor(crashTime)}, want: Waiting},
+		"young, retrying":      {changes: []change{age(0), exited("etcdinit", 42, 1), runningFor(0)}, want: Waiting},
+		"young, failed once":   {changes: []change{age(0), exited("etcdinit", 31, 0)}, want: Waiting},
+		"no longer young":      {changes: []change{age(restartTime)}, want: Waiting},
+		"a slow probe":         {changes: []change{age(restartTime), slowProbe}, want: Restarting},
 	} {
 		p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: ago(time.Hour)}, Spec: core.PodSpec{
 			InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{Name: "etcd"}},
@@ -110,4 +119,32 @@ func TestClassify(t *testing.T) {
 		assert.Equal(t, test.want, state, name)
 		assert.Equal(t, test.runsEtcd, RunsEtcd(p, state), name)
 	}
+}
+
+func TestHasLongBeenUnschedulable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: meta.Now()}}
+		p.Status.Conditions = []core.PodCondition{{Type: core.PodScheduled, Status: core.ConditionFalse}}
+		time.Sleep(provisioningTime)
+		assert.False(t, HasLongBeenUnschedulable(p))
+		time.Sleep(time.Second)
+		assert.True(t, HasLongBeenUnschedulable(p))
+		p.DeletionTimestamp = new(meta.Now())
+		assert.False(t, HasLongBeenUnschedulable(p), "its successor may find a node")
+	})
+}
+
+func TestNeedsCancel(t *testing.T) {
+	t.Parallel()
+	p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1"}}
+	assert.False(t, NeedsCancel(p))
+	p.Spec.InitContainers = []core.Container{{Name: "etcdinit-task-restore"}}
+	assert.True(t, NeedsCancel(p))
+	p.Status.Conditions = []core.PodCondition{{Type: core.PodReady, Status: core.ConditionTrue}}
+	assert.False(t, NeedsCancel(p), "the rollout restarts it")
+	p.DeletionTimestamp = new(meta.Now())
+	assert.False(t, NeedsCancel(p))
+	p.Finalizers = []string{HoldFinalizer}
+	assert.True(t, NeedsCancel(p))
 }

@@ -153,21 +153,31 @@ func (c *command) confirmRecovery(ctx context.Context, unfinished podspec.Task, 
 // mayHaveCommitted reports whether a confirmed recovery may be too far along for another dry run. Otherwise
 // the dry run is repeated, because the volumes may have changed since the confirmation.
 func (c *command) mayHaveCommitted(ctx context.Context, t podspec.Task, disks []output.Disk) bool {
-	showsCommit := func(d output.Disk) bool {
-		if d.Kind == output.DiskInUse {
-			return inspect.RunningClusterID(ctx, c.cluster, []output.Disk{d}) != t.OldCluster
+	for _, d := range disks {
+		if showsCommit(t, d, inspect.RunningClusterID(ctx, c.cluster, []output.Disk{d})) {
+			return true
 		}
-		return d.IsUnread() || d.HasCommitted() || d.IsRecoveredFrom(t.OldCluster)
 	}
-	if slices.ContainsFunc(disks, showsCommit) || c.cluster.Refresh(ctx) != nil {
+	// The pods have gone on since their volumes were inspected.
+	if c.cluster.Refresh(ctx) != nil {
 		return true
 	}
-	// The pods have gone on since their volumes were inspected, and one that is still running the task can commit at any moment.
-	isUnderWay := func(p *core.Pod) bool {
-		return podspec.TaskOf(&p.Spec) == t && !hasInspected(p) && podstate.Failure(p) == 0
-	}
 	result, err := c.runner.RecoveryResult(ctx, t)
-	return result != nil || err != nil || slices.ContainsFunc(c.cluster.Pods, isUnderWay)
+	return result != nil || err != nil || slices.ContainsFunc(c.cluster.Pods, func(p *core.Pod) bool { return isUnderWay(t, p) })
+}
+
+// showsCommit reports whether the volume's member may have committed to the recovery. runningCluster is the ID that its etcd
+// has reported, or "".
+func showsCommit(t podspec.Task, d output.Disk, runningCluster string) bool {
+	if d.Kind == output.DiskInUse {
+		return runningCluster != t.OldCluster
+	}
+	return d.IsUnread() || d.HasCommitted() || d.IsRecoveredFrom(t.OldCluster)
+}
+
+// isUnderWay reports whether the pod is still running the recovery, and so can commit at any moment.
+func isUnderWay(t podspec.Task, p *core.Pod) bool {
+	return podspec.TaskOf(&p.Spec) == t && !hasInspected(p) && podstate.Failure(p) == 0
 }
 
 // recoveryOf returns the task that recovers the log, or a newer one of the same cluster.

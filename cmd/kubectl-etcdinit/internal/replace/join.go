@@ -16,16 +16,12 @@ import (
 // joinAttempts allows for the pod's own etcdinit, which may be using the data directory or the peer port.
 const joinAttempts = 5
 
-// join makes the pod's member a voter. isOutgoing selects the pod that was just deleted.
-func (c *command) join(ctx context.Context, pod string, isOutgoing func(*core.Pod) bool) error {
+// join makes the pod's member a voter.
+func (c *command) join(ctx context.Context, pod string) error {
 	// With --if-running=replace, the pod joins by itself. Otherwise it refuses to start.
 	hasRefused := false
 	err := c.cluster.Poll(ctx, func() (bool, error) {
 		p := c.cluster.Pod(pod)
-		if isOutgoing(p) {
-			c.runner.ShowWaitForPod(ctx, p)
-			return false, nil
-		}
 		state := c.cluster.StateOf(ctx, p)
 		hasRefused = state == podstate.Refused && podstate.Failure(p) == output.StatusUnsafe
 		if hasRefused || state == podstate.Ready || podstate.RunsEtcd(p, state) {
@@ -71,7 +67,7 @@ func (c *command) runJoinStep(ctx context.Context, pod string, command ...string
 	}
 	for attempt := 1; ; attempt++ {
 		o, err := c.cluster.RunInPod(ctx, pod, kube.PodCommand{Args: command, Adjust: allowReplacing, AwaitsEtcd: command[0] == "promote"})
-		if err == nil && o.Status.IsRetryable() && attempt < joinAttempts {
+		if o.Status.IsRetryable() && attempt < joinAttempts {
 			continue
 		}
 		if err = cmp.Or(err, o.Err()); err != nil {

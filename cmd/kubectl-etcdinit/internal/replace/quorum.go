@@ -34,7 +34,7 @@ func (c *command) checkOthers(ctx context.Context, pod string) (inspect.Report, 
 			return inspect.Report{}, errors.New("no other pod is ready")
 		}
 		report, err := inspect.Members(ctx, c.cluster, ready[0].Name)
-		if err == nil && report.HasQuorumWithout([]*core.Pod{c.cluster.Pod(pod)}, len(ready)) {
+		if report.HasQuorumWithout([]*core.Pod{c.cluster.Pod(pod)}, len(ready)) {
 			return report, nil
 		}
 		err = cmp.Or(err, report.UnhealthyError(c.cluster.Pod(pod)))

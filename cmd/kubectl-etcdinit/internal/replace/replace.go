@@ -64,15 +64,15 @@ func (c *command) replace(ctx context.Context) error {
 
 // restartEmptyPod restarts a pod that has failed, if the other members still have a quorum. One that has not failed is
 // already waiting to join, and a restart would begin that wait again.
-func (c *command) restartEmptyPod(ctx context.Context, pod string) (hasRestarted bool, err error) {
+func (c *command) restartEmptyPod(ctx context.Context, pod string) error {
 	if _, err := c.checkOthers(ctx, pod); err != nil {
-		return false, c.withoutQuorumError(ctx, pod, err)
+		return c.withoutQuorumError(ctx, pod, err)
 	}
 	p := c.cluster.Pod(pod)
 	if podstate.Failure(p) == 0 && !podstate.IsHeld(p) {
-		return false, nil
+		return nil
 	}
-	return true, c.cluster.DeletePod(ctx, p)
+	return c.cluster.DeletePod(ctx, p)
 }
 
 // replaceMember replaces a member while the others have a quorum. It skips the steps that an interrupted run has done.
@@ -89,11 +89,10 @@ func (c *command) replaceMember(ctx context.Context, pod string, report inspect.
 	if err := c.runner.Confirm(ctx, plan.question); err != nil {
 		return err
 	}
-	hasRestarted := true
 	if deletesVolume {
 		err = c.deleteWithQuorum(ctx, d, plan)
 	} else {
-		hasRestarted, err = c.restartEmptyPod(ctx, pod)
+		err = c.restartEmptyPod(ctx, pod)
 	}
 	if err != nil {
 		return err
@@ -101,8 +100,7 @@ func (c *command) replaceMember(ctx context.Context, pod string, report inspect.
 	if t := c.cluster.Task(); t.Container == podspec.RestoreContainer && t.OldCluster == report.ClusterID {
 		return c.reportEmptied(pod) // The new pod waits for the restore, and cannot join.
 	}
-	old := c.cluster.Pod(pod)
-	return c.join(ctx, pod, func(p *core.Pod) bool { return hasRestarted && p.UID == old.UID })
+	return c.join(ctx, pod)
 }
 
 // emptyVolumeDuringTask is the command replace without a quorum.

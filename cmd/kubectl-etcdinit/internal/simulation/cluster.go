@@ -47,6 +47,8 @@ type Cluster struct {
 	BackupNode               string    // to which the backups' volume is tied, or ""
 	DNSCacheExpiry           time.Time // until then, the members cannot be asked
 	AnswersWithoutQuorum     bool      // as a member does that has lost its quorum while it was running
+	BusyJoins                int       // how often init still fails in an ephemeral container, because the directory is in use
+	MovedPeers               []string  // members whose peer URLs have changed
 	ControllerIsDown         bool
 	HasZonalDisks            bool   // with one node in each zone
 	RejectedPod              string // is not created, as with a full ResourceQuota

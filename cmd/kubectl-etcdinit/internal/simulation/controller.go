@@ -125,7 +125,8 @@ func (w *Cluster) updateReadiness(p *Pod) {
 		return
 	}
 	isServing := w.runsEtcd(p) && !w.Volumes[p.Name].IsLearner && w.ServingCluster() == w.Volumes[p.Name].Cluster
-	if !isServing && !w.ProbesLie {
+	probe := cmp.Or(p.Spec.Containers[0].ReadinessProbe, &core.Probe{})
+	if !isServing && !w.ProbesLie || p.runTime("etcd") < time.Duration(probe.InitialDelaySeconds)*time.Second {
 		p.Status.Conditions = nil
 	} else if !podstate.IsReady(p.Pod) && w.runsEtcd(p) {
 		p.Status.Conditions = []core.PodCondition{{Type: core.PodReady, Status: core.ConditionTrue}}

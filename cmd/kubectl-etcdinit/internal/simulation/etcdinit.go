@@ -85,6 +85,9 @@ func (w *Cluster) runEtcdinit(p *Pod, c *core.Container) outcome {
 		return w.runRescue(p, v)
 	case command == "exec" && v.ExecDelay > 0 && p.runTime(c.Name) < v.ExecDelay:
 		return running("waiting: this node's own record")
+	case strings.HasPrefix(c.Name, "etcdinit-init-") && w.BusyJoins > 0:
+		w.BusyJoins--
+		return refused(32, "in-use")
 	case command == "init", command == "exec":
 		return w.runInit(p, v, podspec.Setting(c, "if-running") == "replace")
 	case command == "inspect":
@@ -186,6 +189,9 @@ func (w *Cluster) runRescue(p *Pod, v *Volume) outcome {
 		return podspec.TaskOf(&p.Spec) == t && p.logs[podspec.RecoverContainer] != "" && !w.Volumes[p.Name].IsDamaged
 	}
 	remains, newest := w.survey()
+	if v.Cluster != "" { // Only a member with data knows the old peer URLs.
+		remains["moved"] = w.MovedPeers
+	}
 	hasNoOutdatedCommit := func(p *Pod) bool {
 		commit := w.Volumes[p.Name].Commit
 		return commit == nil || commit.Revision >= newest.Revision
@@ -226,7 +232,7 @@ func (w *Cluster) canRestart() bool {
 		v := w.Volumes[p.Name]
 		return len(p.logs) > 0 && v.Cluster == OldCluster && !v.IsDamaged && v.Commit == nil
 	})
-	return len(intact) > len(w.PodNames())/2
+	return len(intact)-len(w.MovedPeers) > len(w.PodNames())/2
 }
 
 func (w *Cluster) survey() (remains Object, newest Volume) {

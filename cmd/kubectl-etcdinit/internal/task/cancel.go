@@ -186,8 +186,8 @@ func (r *Runner) hasStartedEtcd(ctx context.Context, s *survivor, state podstate
 	if state != podstate.Ready && time.Since(s.runningSince) < startTime {
 		return false
 	}
-	if podstate.RunsEtcd(p, state) || time.Since(s.inspectedAt) < execCheckInterval {
-		return podstate.RunsEtcd(p, state)
+	if time.Since(s.inspectedAt) < execCheckInterval {
+		return false
 	}
 	s.inspectedAt = time.Now()
 	return inspect.Volume(ctx, r.cluster, p).Kind == output.DiskInUse

@@ -56,7 +56,7 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 		if podstate.NeedsCancel(p) { // An interrupted cancel has left the task only in the pods.
 			check.task = cmp.Or(check.task, t)
 		}
-		if t.Exists() && d.Kind == output.DiskInUse {
+		if d.Kind == output.DiskInUse {
 			var printed output.Disk
 			_, _, _ = r.ReadResult(ctx, p, t.ResultContainer(), &printed)
 			check.disks[i].ClusterID, check.disks[i].DataDir = printed.ClusterID, printed.DataDir

@@ -24,7 +24,7 @@ func (r *Runner) offerLostVolumes(ctx context.Context) (hasAsked bool, err error
 	}
 	for _, p := range slices.Clone(r.cluster.Pods) {
 		history := r.historyOf(p.Name)
-		if history.wasOffered || !podstate.IsUnschedulable(p) || time.Since(history.checkedAt) < console.ProgressInterval {
+		if history.wasOffered || time.Since(history.checkedAt) < console.ProgressInterval {
 			continue
 		}
 		history.checkedAt = time.Now()
