@@ -254,6 +254,14 @@ func TestRestoreThatHasJustFinishedIsNotRepeated(t *testing.T) {
 		assert.Contains(t, w.succeeds(restoreOldSnapshot), "This snapshot was just restored")
 		w.wantHealthy("c2", revision)
 	})
+	inWorld(t, func(t *testing.T, w *world) {
+		useOnDelete(w)
+		w.succeeds(restoreOldSnapshot)
+		send := w.refusing("etcdinit-task-restore", http.StatusInternalServerError, "connection refused")
+		assert.ErrorContains(t, w.runAs(user{send: send}, restoreOldSnapshot).err, "cannot read the result")
+		time.Sleep(time.Hour)
+		assert.Contains(t, w.fails(restoreOldSnapshot), "The previous restore used the same snapshot")
+	})
 }
 
 func TestRestoreRejectsBadInput(t *testing.T) {
@@ -439,5 +447,19 @@ func TestProceduresWithExec(t *testing.T) {
 		w.succeeds("recover --yes")
 		w.wantHealthy("c2", clusterRevision)
 		w.succeeds("replace etcd-1 --yes")
+	})
+}
+
+// Copying a large database takes long, and a restart would begin it again.
+func TestRepeatedRecoverRestartsNoPodThatIsUnderWay(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.SetVolumes(map[string]volume{"etcd-1": {Commit: recoveryCommit()}, "etcd-2": {}})
+		w.Locked(func() { w.Volumes["etcd-0"].Revision++ }) // The commit is outdated, so the pods keep waiting.
+		impatient := user{answers: []string{"yes"}, patience: time.Minute}
+		w.runAs(impatient, "recover")
+		w.Change(func() {})
+		assert.True(t, w.runAs(impatient, "recover").wasInterrupted)
+		w.wantNoChange()
 	})
 }
