@@ -153,3 +153,45 @@ func TestRecoveryComponent(t *testing.T) {
 	o.verify(t)
 	require.Contains(t, o.run(t, "restore-location"), "=manual://")
 }
+
+// TestRecoveryInOwnStatefulSet adds the component's containers to example.yaml, with the edits that the page lists.
+func TestRecoveryInOwnStatefulSet(t *testing.T) {
+	const ns = "own-recovery"
+	inParallel(t, 3)
+	namespace(t, ns)
+	example := withSmallRequests(must(t, "cat deploy/kubernetes/example.yaml"))
+	must(t, "kubectl -n %s apply -f - <<'END'\n%s\nEND", ns, example)
+	allReady(t, ns, 3, 5*time.Minute)
+	o := newOperator(t, connect(t, ns, "", service("etcd", ns)))
+	o.fill(t, 10)
+	o.loseVolumes(t, 0, 2)
+	o.awaitNoQuorum(t, 3)
+
+	named := func(text string) string { return o.manual.code(t, withoutPluginSection, text) }
+	component := must(t, "kubectl create --dry-run=client --validate=false -o json -f deploy/kubernetes/components/recovery/statefulset.yaml")
+	statefulSet := must(t, "kubectl -n %s get statefulset etcd -o json", ns)
+	// The input of this jq program is the StatefulSet, followed by the component.
+	const edits = `.[0].spec as $own | $own.template.spec as $pod | .[1].spec.template.spec as $added
+		| $pod.initContainers[0] as $etcdinit | $pod.containers[0] as $etcd
+		| ($added.initContainers[1]
+			| .image = $etcd.image | .securityContext = $etcd.securityContext
+			| .command |= map(select(startswith("%[1]s") | not)) + ($etcdinit.args | .[index("%[2]s=etcd"):])
+			| .volumeMounts |= map(select(.name == "recovery")) + $etcdinit.volumeMounts
+			| .env = [{name: "%[3]s", value: "\($own.replicas)"}, {name: "%[4]s", value: $cluster}, {name: "%[5]s", value: $least}]
+		) as $recovery
+		| [{op: "replace", path: "/spec/template/spec", value: ($pod
+			| .initContainers = [$added.initContainers[0], $recovery, $etcdinit] | .volumes += $added.volumes)}]`
+	program := fmt.Sprintf(edits, named("--config-file"), named("--discovery-srv"), named("ETCDINIT_SIZE"),
+		named("ETCDINIT_OLD_CLUSTER"), named("ETCDINIT_AT_LEAST"))
+	apply := func(oldCluster, atLeast string) {
+		patch := must(t, "jq -sc --arg cluster '%s' --arg least '%s' '%s' <<'END'\n%s\n%s\nEND",
+			oldCluster, atLeast, program, statefulSet, component)
+		must(t, "kubectl -n %s patch statefulset etcd --type=json --patch-file=/dev/stdin <<'END'\n%s\nEND", ns, patch)
+	}
+	apply("", "")
+	apply(o.dryRun(t))
+	o.restartPods(t, 0, 1, 2)
+	o.awaitLog(t, 0, "recovery", "of the new cluster")
+	allReady(t, ns, 3, 5*time.Minute)
+	o.verify(t)
+}
