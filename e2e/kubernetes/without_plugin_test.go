@@ -171,10 +171,11 @@ func TestRecoveryInOwnStatefulSet(t *testing.T) {
 	component := must(t, "kubectl create --dry-run=client --validate=false -o json -f deploy/kubernetes/components/recovery/statefulset.yaml")
 	statefulSet := must(t, "kubectl -n %s get statefulset etcd -o json", ns)
 	// The input of this jq program is the StatefulSet, followed by the component.
-	const edits = `.[0].spec as $own | $own.template.spec as $pod | .[1].spec.template.spec as $added
+	const edits = `.[0].spec as $own | $own.template.spec as $pod
 		| $pod.initContainers[0] as $etcdinit | $pod.containers[0] as $etcd
+		| (.[1].spec.template.spec | .initContainers[].securityContext = $etcd.securityContext) as $added
 		| ($added.initContainers[1]
-			| .image = $etcd.image | .securityContext = $etcd.securityContext
+			| .image = $etcd.image
 			| .command |= map(select(startswith("%[1]s") | not)) + ($etcdinit.args | .[index("%[2]s=etcd"):])
 			| .volumeMounts |= map(select(.name == "recovery")) + $etcdinit.volumeMounts
 			| .env = [{name: "%[3]s", value: "\($own.replicas)"}, {name: "%[4]s", value: $cluster}, {name: "%[5]s", value: $least}]
