@@ -49,7 +49,9 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 			w.killOnEvent(restoreOldSnapshot, "template: restore")
 		}},
 		"an earlier cancel was killed": {want: dataReplaced, setUp: func(w *world) {
-			finishing(waitForOnePod)(w)
+			waitForOnePod(w)
+			origin := object{"source": oldSnapshot, "rebirth": object{"of": object{"clusterID": oldCluster}}}
+			w.OnEvent("template: ", func() { w.SeedAll(volume{Cluster: w.NewClusterID(), Revision: snapshotRevision, Origin: origin}) })
 			w.Locked(func() { w.Set.Spec.UpdateStrategy.Type = "OnDelete" })
 			w.killOnEvent("cancel", "template: ")
 			w.Locked(func() { w.DNSCacheExpiry = time.Time{} })
@@ -121,6 +123,33 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A recovery has replaced c1 with c2, so the members ignore a restore that names c1.
+func TestCancelOfRestoreWithOutdatedClusterID(t *testing.T) {
+	t.Parallel()
+	const restoreOfOldCluster = restoreOldSnapshot + " --cluster-id=c1"
+	t.Run("a pod still has the recovery's log", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.Change(func() { w.Set.Spec.UpdateStrategy.Type = "OnDelete" })
+			w.loseQuorum()
+			w.succeeds("recover --yes")
+			w.Change(func() { w.DeletePod(w.Pods["etcd-1"]) })
+			w.fails(restoreOfOldCluster)
+			assert.Contains(t, w.succeeds("cancel"), dataRemains)
+		})
+	})
+	t.Run("all pods have restarted", func(t *testing.T) {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.loseQuorum()
+			w.succeeds("recover --yes")
+			w.wantHealthy("c2", clusterRevision)
+			w.fails(restoreOfOldCluster)
+			time.Sleep(time.Minute)
+			assert.Contains(t, w.succeeds("cancel"), dataUnknown)
+			w.wantHealthy("c2", clusterRevision)
+		})
+	})
 }
 
 // The snapshot at revision 119 has writes that the survivor lacks.

@@ -26,8 +26,9 @@ func LocateVolumes(ctx context.Context, c *kube.Cluster, claims []*core.Persiste
 		place, err := c.PlacementOf(ctx, claim)
 		switch {
 		case apierrors.IsForbidden(err):
-			return Location{MayBeLost: true, Text: "A node that is only cordoned, tainted or full looks the same, and so does " +
-				"a network disk that a new node could attach. You may not read volumes and nodes, so ask an administrator for the Node Affinity in " +
+			return Location{MayBeLost: true, Text: "A node that is only cordoned, tainted or full looks the same. So does " +
+				"a network disk that a new node could attach, or a restore whose backup PVC is tied to another node. " +
+				"You may not read volumes and nodes, so ask an administrator for the Node Affinity in " +
 				c.Kubectl("describe", "pv", claim.Spec.VolumeName) + ", and for the state of that node."}
 		case err != nil:
 			return Location{Text: "Cannot find the node of its volume: " + console.OneLine(err.Error()) + "."}

@@ -177,7 +177,7 @@ func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspe
 		return podspec.Task{}, err
 	}
 	for i, d := range f.disks {
-		if c.runner.HasEmptied(d.Pod) { // Its new volume is unread until it has been provisioned.
+		if d.IsUnread() && c.runner.HasEmptied(d.Pod) { // Its new volume is unread until it has been provisioned.
 			f.disks[i] = output.Disk{Pod: d.Pod, Kind: output.DiskEmpty}
 		}
 	}

@@ -79,6 +79,14 @@ func (f fateCheck) fateSoFar() dataFate {
 	return fateUnknown
 }
 
+// hadUnrelatedCluster reports whether a volume had neither the task's old cluster nor its result, as after a wrong
+// --cluster-id. The ID of the running cluster then proves nothing.
+func (f fateCheck) hadUnrelatedCluster() bool {
+	return slices.ContainsFunc(f.disks, func(d output.Disk) bool {
+		return d.ClusterID != "" && d.ClusterID != f.task.OldCluster && !f.task.HasWritten(d)
+	})
+}
+
 // endFateCheck returns any fate but fateUnchanged. Only as a last resort does it need a quorum or DNS.
 func (r *Runner) endFateCheck(ctx context.Context, check fateCheck) dataFate {
 	isStillThere := func(p *core.Pod) bool { return r.cluster.Pod(p.Name).UID == p.UID }
@@ -101,7 +109,7 @@ func (r *Runner) endFateCheck(ctx context.Context, check fateCheck) dataFate {
 		case fateUnchanged:
 		}
 	}
-	if fate == fateUnknown && check.task.OldCluster != "" {
+	if fate == fateUnknown && check.task.OldCluster != "" && !check.hadUnrelatedCluster() {
 		return r.fateOfRunningCluster(ctx, check.task)
 	}
 	return fate

@@ -51,7 +51,7 @@ func (r *Runner) RestoredCluster(ctx context.Context, t podspec.Task) (string, e
 
 // RecoveryResult returns the data that the recovery has made, or nil if no pod shows any.
 func (r *Runner) RecoveryResult(ctx context.Context, t podspec.Task) (*output.MemberData, error) {
-	if t.OldCluster == "" {
+	if t.Container != podspec.RecoverContainer || t.OldCluster == "" {
 		return nil, nil
 	}
 	var firstErr error
