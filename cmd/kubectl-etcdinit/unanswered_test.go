@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 )
 
 const (
@@ -139,17 +141,25 @@ func TestCancelOfRestoreWithOutdatedClusterID(t *testing.T) {
 			assert.Contains(t, w.succeeds("cancel"), dataRemains)
 		})
 	})
-	t.Run("all pods have restarted", func(t *testing.T) {
-		inWorld(t, func(t *testing.T, w *world) {
-			w.loseQuorum()
-			w.succeeds("recover --yes")
-			w.wantHealthy("c2", clusterRevision)
-			w.fails(restoreOfOldCluster)
-			time.Sleep(time.Minute)
-			assert.Contains(t, w.succeeds("cancel"), dataUnknown)
-			w.wantHealthy("c2", clusterRevision)
+	for name, hasLostLogs := range map[string]bool{"all pods have restarted": false, "their logs are unreadable too": true} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.loseQuorum()
+				w.succeeds("recover --yes")
+				w.wantHealthy("c2", clusterRevision)
+				w.fails(restoreOfOldCluster)
+				time.Sleep(time.Minute)
+				send := func(request *http.Request) (*http.Response, error) {
+					if hasLostLogs && request.URL.Query().Get("container") == podspec.RestoreContainer {
+						return nil, http.ErrAbortHandler
+					}
+					return w.RoundTrip(request)
+				}
+				assert.Contains(t, w.runAs(user{send: send}, "cancel").text, dataUnknown)
+				w.wantHealthy("c2", clusterRevision)
+			})
 		})
-	})
+	}
 }
 
 // The snapshot at revision 119 has writes that the survivor lacks.

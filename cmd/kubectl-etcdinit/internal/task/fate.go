@@ -42,6 +42,7 @@ type fateCheck struct {
 	// bystanders are the pods that had not restarted for the task.
 	bystanders  []*core.Pod
 	wasReplaced bool // according to the logs, which the restarts delete
+	lacksLog    bool // of a pod in which etcd was running
 }
 
 // beginFateCheck reads the logs of the task. One that cannot be read must not prevent a cancel.
@@ -58,7 +59,8 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 		}
 		if d.Kind == output.DiskInUse {
 			var printed output.Disk
-			_, _, _ = r.ReadResult(ctx, p, t.ResultContainer(), &printed)
+			_, _, err := r.ReadResult(ctx, p, t.ResultContainer(), &printed)
+			check.lacksLog = check.lacksLog || err != nil
 			check.disks[i].ClusterID, check.disks[i].DataDir = printed.ClusterID, printed.DataDir
 		}
 	}
@@ -79,10 +81,10 @@ func (f fateCheck) fateSoFar() dataFate {
 	return fateUnknown
 }
 
-// hadUnrelatedCluster reports whether a volume had neither the task's old cluster nor its result, as after a wrong
-// --cluster-id. The ID of the running cluster then proves nothing.
-func (f fateCheck) hadUnrelatedCluster() bool {
-	return slices.ContainsFunc(f.disks, func(d output.Disk) bool {
+// mayHaveUnrelatedCluster reports whether a volume may have had neither the task's old cluster nor its result, as after
+// a wrong --cluster-id. The ID of the running cluster then proves nothing.
+func (f fateCheck) mayHaveUnrelatedCluster() bool {
+	return f.lacksLog || slices.ContainsFunc(f.disks, func(d output.Disk) bool {
 		return d.ClusterID != "" && d.ClusterID != f.task.OldCluster && !f.task.HasWritten(d)
 	})
 }
@@ -109,7 +111,7 @@ func (r *Runner) endFateCheck(ctx context.Context, check fateCheck) dataFate {
 		case fateUnchanged:
 		}
 	}
-	if fate == fateUnknown && check.task.OldCluster != "" && !check.hadUnrelatedCluster() {
+	if fate == fateUnknown && check.task.OldCluster != "" && !check.mayHaveUnrelatedCluster() {
 		return r.fateOfRunningCluster(ctx, check.task)
 	}
 	return fate
