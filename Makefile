@@ -51,8 +51,9 @@ cover: ## write unit (COVER_UNIT) and e2e (COVER_E2E) test coverage to bin/cover
 	$(GO) tool cover -func bin/cover.out | awk '$$NF == "0.0%" || $$1 == "total:"'
 
 .PHONY: generate
-generate: ## regenerate the golden files, the tables in the docs, the lists in api/ and the files copied into the chart
+generate: ## regenerate the golden files, the tables in the docs and the files copied into the chart
 	tests=$$($(GO) run ./tools/stagetests generate) && UPDATE_GENERATED=1 $(GO) test -count=1 $$tests
+	UPDATE_GENERATED=1 $(GO) test -C cmd/kubectl-etcdinit -count=1 -run TestReleasedCommandLine .
 
 .PHONY: lint
 lint: ## run golangci-lint, go mod tidy, shellcheck, flake8 and mypy

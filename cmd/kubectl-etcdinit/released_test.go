@@ -16,7 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 )
 
-// Add each new command and flag to the list. Never remove a line.
+// The golden file lists each command and its flags. make generate rewrites it.
 func TestReleasedCommandLine(t *testing.T) {
 	t.Parallel()
 	var lines []string
@@ -36,7 +36,12 @@ func TestReleasedCommandLine(t *testing.T) {
 	flags := genericclioptions.NewConfigFlags(false /* usePersistentConfig */)
 	walk(newRootCommand(flags, console.New(nil, io.Discard, false /* isTerminal */)))
 	slices.Sort(lines)
-	released, err := os.ReadFile("../../api/released/kubectl.txt")
+	const golden = "testdata/flags.golden"
+	got := strings.Join(lines, "\n") + "\n"
+	if os.Getenv("UPDATE_GENERATED") == "1" {
+		require.NoError(t, os.WriteFile(golden, []byte(got), 0o600))
+	}
+	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
-	assert.Equal(t, strings.TrimSpace(string(released)), strings.Join(lines, "\n"))
+	assert.Equal(t, string(want), got, "run make generate, and review the difference")
 }

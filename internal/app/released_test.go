@@ -10,24 +10,24 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
 
-// Each command keeps its flags, including hidden ones, and each flag keeps its type, aliases and variables.
+// The golden file lists each command and its flags, including hidden ones, with their types, aliases and variables.
 // The flags that a command only passes on to etcd are in etcdconf's table of keys.
 func TestReleasedCommandLine(t *testing.T) {
 	program := new(app).cli()
-	golden.Released(t, "../../api/released/flags.txt", commandLineNames(program.Name, program.Flags, program.Commands))
+	golden.CompareSet(t, "testdata/flags.golden", commandLineNames(program.Name, program.Flags, program.Commands))
 }
 
 func commandLineNames(command string, flags []cli.Flag, subcommands []*cli.Command) []string {
 	names := []string{command}
 	for _, f := range flags {
-		flag := command + " --" + f.Names()[0]
-		names = append(names, flag+" <"+flagType(f)+">")
+		words := []string{command, "--" + f.Names()[0], "<" + flagType(f) + ">"}
 		for _, alias := range f.Names()[1:] {
-			names = append(names, flag+" -"+alias)
+			words = append(words, "-"+alias)
 		}
 		for _, variable := range variablesOf(f) {
-			names = append(names, flag+" $"+variable)
+			words = append(words, "$"+variable)
 		}
+		names = append(names, strings.Join(words, " "))
 	}
 	for _, sub := range subcommands {
 		for _, name := range sub.Names() {

@@ -45,18 +45,18 @@ func pluginCommandLines(t *testing.T) []pluginCommandLine {
 // Most of these commands are in running text, where no test runs them.
 func TestPagesUseExistingPluginCommands(t *testing.T) {
 	enterRoot(t)
-	released := read(t, "api/released/kubectl.txt")
+	existing := read(t, "cmd/kubectl-etcdinit/testdata/flags.golden")
 	selection := regexp.MustCompile(`(-n|--statefulset) \S+`)
 	placeholder := regexp.MustCompile(`\b[A-Z]+\b`)
 	for _, line := range pluginCommandLines(t) {
 		arguments := placeholder.ReplaceAllString(selection.ReplaceAllString(line.arguments, ""), "")
 		words, flags, _ := strings.Cut(arguments, "--")
 		command := strings.Join(strings.Fields("kubectl etcdinit "+words), " ")
-		assert.Contains(t, released, command+"\n", line.page)
+		assert.Contains(t, existing, command+"\n", line.page)
 		for flag := range strings.FieldsSeq(flags) {
 			flag = strings.TrimPrefix(flag, "--")
 			if flag != "help" {
-				assert.Contains(t, released, command+" --"+flag+" ", line.page)
+				assert.Contains(t, existing, command+" --"+flag+" ", line.page)
 			}
 		}
 	}

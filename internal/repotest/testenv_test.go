@@ -15,7 +15,7 @@ var ownVariable = regexp.MustCompile(`ETCDINIT_\w+`)
 
 func TestIsolateRemovesTheProgramsVariables(t *testing.T) {
 	enterRoot(t)
-	variables := ownVariable.FindAllString(read(t, "api/released/flags.txt"), -1)
+	variables := ownVariable.FindAllString(read(t, "internal/app/testdata/flags.golden"), -1)
 	require.Contains(t, variables, "ETCDINIT_ENDPOINTS")
 	for _, name := range variables {
 		assert.True(t, testenv.Removes(name), name)

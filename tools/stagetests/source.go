@@ -74,7 +74,7 @@ func declaredStage(call *ast.CallExpr) string {
 		return strings.ToLower(strings.TrimPrefix(constant, "ci."))
 	case "lengthy.Cases":
 		return "slow"
-	case "golden.Update", "golden.Compare", "golden.Released":
+	case "golden.Update", "golden.Compare", "golden.CompareSet":
 		return "generate"
 	}
 	return ""

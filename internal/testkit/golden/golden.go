@@ -4,6 +4,8 @@ package golden
 
 import (
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/diff"
@@ -27,4 +29,11 @@ func Compare(tb testing.TB, path, got string) {
 	if string(want) != got {
 		tb.Errorf("run make generate, and review the difference:\n%s", diff.Diff(path, want, "now", []byte(got)))
 	}
+}
+
+// CompareSet is [Compare] for a file that lists each of the lines once, in sorted order.
+func CompareSet(tb testing.TB, path string, lines []string) {
+	tb.Helper()
+	sorted := slices.Sorted(slices.Values(lines))
+	Compare(tb, path, strings.Join(slices.Compact(sorted), "\n")+"\n")
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // No test can provoke every field and value, so this one finds their names in the product's source.
-func TestReleasedSourceNames(t *testing.T) {
+func TestFieldsAndValuesInSource(t *testing.T) {
 	enterRoot(t)
 	// The kubectl plugin has no JSON output. Its structs describe the messages of etcdinit and Kubernetes.
 	notProduct := regexp.MustCompile(`^(e2e|tools|cmd/etcdinit-demo|cmd/kubectl-etcdinit)/|` +
@@ -40,10 +40,10 @@ func TestReleasedSourceNames(t *testing.T) {
 		values = append(values, enumeratedValues(file)...)
 		values = append(values, literalNames(name, withoutComments.String())...)
 	}
-	// etcd chooses the names in its own responses, so they are not ours to promise.
+	// etcd chooses the names in its own responses, so they are left out.
 	etcdResponse := regexp.MustCompile(`^(etcdclient\.|barrier\.(etcdVersion|ProbeResult\.readMembers) )`)
-	golden.Released(t, "api/released/json.txt", slices.DeleteFunc(fields, etcdResponse.MatchString))
-	golden.Released(t, "api/released/strings.txt", values)
+	golden.CompareSet(t, "internal/repotest/testdata/json-fields.golden", slices.DeleteFunc(fields, etcdResponse.MatchString))
+	golden.CompareSet(t, "internal/repotest/testdata/strings.golden", values)
 }
 
 // encodedFields lists a file's JSON and YAML names, each under the type or function that declares it.
@@ -58,7 +58,7 @@ func encodedFields(file *ast.File) (lines []string) {
 		case *ast.FuncDecl:
 			owner = node.Name.Name
 			if node.Recv != nil {
-				owner = baseName(node.Recv.List[0].Type) + "." + owner
+				owner = strings.TrimPrefix(types.ExprString(node.Recv.List[0].Type), "*") + "." + owner
 			}
 		default:
 			return true

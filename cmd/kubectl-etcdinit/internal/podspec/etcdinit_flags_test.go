@@ -11,10 +11,10 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// releasedFlags returns the lines of the list of etcdinit's own flags.
-func releasedFlags(t *testing.T) []string {
+// etcdinitFlags returns a line for each of etcdinit's own flags: "etcdinit COMMAND --FLAG <TYPE> -ALIAS $VARIABLE".
+func etcdinitFlags(t *testing.T) []string {
 	t.Helper()
-	content, err := os.ReadFile("../../../../api/released/flags.txt")
+	content, err := os.ReadFile("../../../../internal/app/testdata/flags.golden")
 	require.NoError(t, err)
 	return strings.Split(strings.TrimSpace(string(content)), "\n")
 }
@@ -22,14 +22,17 @@ func releasedFlags(t *testing.T) []string {
 // A flag of init or exec must be accepted by each command that the plugin derives, or be in kindOfOwnFlag.
 func TestOwnFlagsMatchEtcdinit(t *testing.T) {
 	t.Parallel()
-	released := releasedFlags(t)
+	lines := etcdinitFlags(t)
 	has := func(command, flag, detail string) bool {
-		return slices.Contains(released, "etcdinit "+command+" --"+flag+" "+detail)
+		return slices.ContainsFunc(lines, func(line string) bool {
+			details, isFlag := strings.CutPrefix(line, "etcdinit "+command+" --"+flag+" ")
+			return isFlag && slices.Contains(strings.Fields(details), detail)
+		})
 	}
 	checked := 0
-	for _, line := range released {
+	for _, line := range lines {
 		words := strings.Fields(line)
-		if len(words) != 4 || words[1] != "init" && words[1] != "exec" || !strings.HasPrefix(words[3], "<") {
+		if len(words) < 4 || words[1] != "init" && words[1] != "exec" || !strings.HasPrefix(words[3], "<") {
 			continue
 		}
 		flag, valueType := strings.TrimPrefix(words[2], "--"), words[3]
@@ -52,16 +55,16 @@ func TestOwnFlagsMatchEtcdinit(t *testing.T) {
 // etcdinit ignores a variable that it does not know, so a misspelled one would silently do nothing.
 func TestTaskVariablesExist(t *testing.T) {
 	t.Parallel()
-	released := releasedFlags(t)
+	lines := etcdinitFlags(t)
 	for command, stored := range map[string]Task{"init": {Container: RestoreContainer}, "rescue": {Container: RecoverContainer}} {
 		var container core.Container
 		stored.store(&container)
 		require.NotEmpty(t, container.Env)
 		for _, variable := range container.Env {
 			isRead := func(line string) bool {
-				return strings.HasPrefix(line, "etcdinit "+command+" ") && strings.HasSuffix(line, " $"+variable.Name)
+				return strings.HasPrefix(line, "etcdinit "+command+" ") && slices.Contains(strings.Fields(line), "$"+variable.Name)
 			}
-			assert.True(t, slices.ContainsFunc(released, isRead), variable.Name)
+			assert.True(t, slices.ContainsFunc(lines, isRead), variable.Name)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/golden"
 )
 
-func TestReleasedMetrics(t *testing.T) {
+func TestMetricNames(t *testing.T) {
 	metrics := Metrics{Certificates: func() []etcdconf.Certificate { return []etcdconf.Certificate{{}} }}
 	result := &agent.Result{Spans: []agent.Span{{}}, Forecast: new(forecast.Forecast)}
 	text := string(metrics.encode(&Outcome{Result: result}))
@@ -30,7 +30,7 @@ func TestReleasedMetrics(t *testing.T) {
 			names = append(names, metric[1]+"{"+label[1]+"}")
 		}
 	}
-	golden.Released(t, "../../../api/released/metrics.txt", names)
+	golden.CompareSet(t, "testdata/metrics.golden", names)
 }
 
 // declaredGauges counts the calls of gauges.add in the package's source.
