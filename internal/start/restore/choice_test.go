@@ -49,7 +49,7 @@ func TestFollowsPeersBump(t *testing.T) {
 		{"left out", answers{"a": chose("a", MinBump+1)}, true, offer},
 		{"no restore", answers{"a": {}}, false, offer},
 		{"committed", answers{"a": chose("a", 0), "c": committed}, false, MinBump + 3},
-		{"an earlier release", answers{"a": chose("a", MinBump+1), "c": chose("", 0)}, false, MinBump},
+		{"a fixed bump", answers{"a": chose("a", MinBump+1), "c": chose("", 0)}, false, MinBump},
 		{"never below the minimum", answers{"a": chose("a", 1)}, false, MinBump},
 	} {
 		if got := tt.heard.bump(viewOfB(tt.leftOut), offer+1, 1); got != tt.bump {
@@ -85,16 +85,14 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 		withoutA bool
 		want     string
 	}{
-		"alone":                       {answers{}, false, ""},
-		"older, at a lower ID":        {answers{"a": announces(older, older)}, false, ""},
-		"newer, at a higher ID":       {answers{"a": announces(older, older), "c": announces(newer, newer)}, false, newer},
-		"left out":                    {answers{"a": announces(newer, newer)}, true, ""},
-		"only followed":               {answers{"a": announces(newer, older)}, false, ""},
-		"ambiguous":                   {answers{"a": announces(newer, newer), "c": announces(emptied, emptied)}, false, ""},
-		"committed":                   {answers{"a": announces(newer, newer), "c": committed}, false, older},
-		"an earlier release is newer": {answers{"a": announces(newer, "")}, false, newer},
-		"an earlier release is older": {answers{"a": announces(older, "")}, false, ""},
-		"an earlier release follows":  {answers{"c": announces(newer, "")}, false, ""},
+		"alone":                 {answers{}, false, ""},
+		"older, at a lower ID":  {answers{"a": announces(older, older)}, false, ""},
+		"newer, at a higher ID": {answers{"a": announces(older, older), "c": announces(newer, newer)}, false, newer},
+		"left out":              {answers{"a": announces(newer, newer)}, true, ""},
+		"only followed":         {answers{"a": announces(newer, older)}, false, ""},
+		"ambiguous":             {answers{"a": announces(newer, newer), "c": announces(emptied, emptied)}, false, ""},
+		"committed":             {answers{"a": announces(newer, newer), "c": committed}, false, older},
+		"no choice of its own":  {answers{"a": announces(newer, "")}, false, ""},
 	} {
 		if got := tt.heard.peerChoiceToFollow(viewOfB(tt.withoutA), snapshot.Offer{Name: own}); got != tt.want {
 			t.Errorf("%s: follows %q, want %q", name, got, tt.want)
@@ -102,7 +100,6 @@ func TestFollowsTheBestSnapshot(t *testing.T) {
 	}
 }
 
-// TestAnnouncesWhatItRestores: an earlier release follows the field Snapshot, and knows no other.
 func TestAnnouncesWhatItRestores(t *testing.T) {
 	t.Parallel()
 	s := State{own: ownChoice{Offer: snapshot.Offer{Name: "a.db", Revision: 5}}, chosen: locationChoice{name: "b.db", fromPeer: true}}
