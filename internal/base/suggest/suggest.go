@@ -4,10 +4,12 @@ package suggest
 import (
 	"math"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
-// Closest is the name that is at most one letter off, or two for a long name; "" if there is
-// none. Underscores and capitals make no difference.
+// Closest returns the name that is at most one edit away, or two for a long name; "" if there is none. An edit
+// changes, adds or removes a letter, or swaps two adjacent ones. Underscores and capitals make no difference.
 func Closest(given string, names []string) string {
 	given = strings.ToLower(strings.ReplaceAll(given, "_", "-"))
 	best := ""
@@ -19,7 +21,7 @@ func Closest(given string, names []string) string {
 		if len(name) < 3 || len(given) < 3 {
 			continue
 		}
-		if d := distance(given, name); d < least {
+		if d := edlib.OSADamerauLevenshteinDistance(given, name); d < least {
 			best = name
 			least = d
 		}
@@ -33,7 +35,7 @@ func Nearest(given string, names []string) string {
 	best := ""
 	least := math.MaxInt
 	for _, name := range names {
-		d := distance(given, name)
+		d := edlib.OSADamerauLevenshteinDistance(given, name)
 		if d > 2 && !strings.Contains(given, name) && !strings.Contains(name, given) {
 			d += 1000
 		}
@@ -43,29 +45,4 @@ func Nearest(given string, names []string) string {
 		}
 	}
 	return best
-}
-
-// distance is how many letters must be changed, added, removed, or swapped with the next one.
-func distance(a, b string) int {
-	before := make([]int, len(b)+1)
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		next := make([]int, len(b)+1)
-		next[0] = i + 1
-		for j := range len(b) {
-			next[j+1] = min(row[j+1]+1, next[j]+1, row[j])
-			if a[i] != b[j] {
-				next[j+1] = min(row[j+1]+1, next[j]+1, row[j]+1)
-				if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-					next[j+1] = min(next[j+1], before[j-1]+1)
-				}
-			}
-		}
-		before = row
-		row = next
-	}
-	return row[len(b)]
 }
