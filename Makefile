@@ -30,8 +30,8 @@ test quick: export CGO_ENABLED ?= 0
 test quick: export GOFLAGS += -trimpath
 
 .PHONY: test
-test: ## run the unit tests
-	$(GO) test ./...
+test: ## run the unit tests of etcdinit and the kubectl plugin
+	$(GO) test ./... && $(GO) test -C cmd/kubectl-etcdinit ./...
 
 .PHONY: quick
 quick: ## run only the unit tests that need no etcd, compiler or long wait

@@ -80,10 +80,19 @@ func TestCommandsOfPagesAreRun(t *testing.T) {
 
 func wantInStages(t *testing.T, commands string) {
 	t.Helper()
-	stages := strings.Replace(read(t, ".ci/stages"), ".cache/decoy go test -count=1", "go test", 1)
+	stages := regexp.MustCompile(`\.cache/decoy sh -c '(.+)'`).ReplaceAllString(read(t, ".ci/stages"), "$1")
 	for command := range strings.Lines(commands + "\n") {
 		assert.Contains(t, stages, "\n\t"+command)
 	}
+}
+
+// The kubectl plugin is a separate module, so go test ./... alone skips it.
+func TestOneTestCommand(t *testing.T) {
+	enterRoot(t)
+	command := submatch(t, "README.md", `(?m)^(go test .*\n)`)
+	assert.Contains(t, command, " -C cmd/kubectl-etcdinit ")
+	assert.Contains(t, strings.ReplaceAll(read(t, "Makefile"), "$(GO)", "go"), "\t"+command)
+	assert.Contains(t, read(t, ciWorkflow), "run: "+command)
 }
 
 // requestedBlocks returns the names of the blocks that the Go tests and scripts with these patterns ask for.
