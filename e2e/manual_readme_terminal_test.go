@@ -63,7 +63,7 @@ func wantWholeBlock(t *testing.T, page *pagetest.Page, screen string) {
 func TestReadmeInTerminals(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
-	m, readme := newMachines(t), pagetest.Read(t, "../README.md")
+	m, readme := newReadmeMachines(t), pagetest.Read(t, "../README.md")
 	initCommand, etcdCommand := readmeCommands(t)
 	first, late := m.hosts[0], m.hosts[2]
 	windows := make(map[*lab.Host]*terminal)
@@ -105,9 +105,9 @@ func TestReadmeInTerminals(t *testing.T) {
 		members = append(members, h.Start("sh", "-c", "exec "+unit))
 	}
 	for range 70 {
-		m.await("head -c 1000000 /dev/zero | etcdctl put large")
+		m.await("head -c 1000000 /dev/zero | " + m.etcdctl + " put large")
 	}
-	m.await("etcdctl put greeting hello")
+	m.await(readme.Block("put"))
 	for i, h := range m.hosts {
 		m.wantGreeting(h)
 		m.sh(h, "test -f "+readmeWAL+"/0000000000000001-*.wal")
@@ -119,7 +119,7 @@ func TestReadmeInTerminals(t *testing.T) {
 func TestInterruptedWaitInTerminal(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
-	m := newMachines(t)
+	m := newReadmeMachines(t)
 	initCommand, _ := readmeCommands(t)
 	plain, console := m.openTerminal(m.hosts[0], "boot"), m.openTerminal(m.hosts[1], "boot")
 	plain.enter(initCommand)
@@ -134,12 +134,12 @@ func TestInterruptedWaitInTerminal(t *testing.T) {
 func TestReadmeWithMistakes(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
-	m := newMachines(t)
+	m := newReadmeMachines(t)
 	initCommand, etcdCommand := readmeCommands(t)
 	first := m.hosts[0]
 	awaitMembers := func(pattern string) {
 		m.Eventually("three members like "+pattern, 2*time.Minute, func() error {
-			listed := output(first.Run("sh", "-c", "etcdctl member list"))
+			listed := output(first.Run("sh", "-c", m.etcdctl+" member list"))
 			if len(regexp.MustCompile(pattern).FindAllString(listed, -1)) != 3 {
 				return errors.New(listed)
 			}
@@ -157,10 +157,10 @@ func TestReadmeWithMistakes(t *testing.T) {
 	awaitMembers("started, default,")
 	m.Each(m.hosts, m.stop)
 	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, initCommand+"\n"+etcdCommand) })
-	awaitMembers(`started, etcd-\d, .*, http://etcd-\d.example.org:2379`)
+	awaitMembers(`started, etcd-\d, .*, https://etcd-\d.example.org:2379`)
 
 	t.Log("etcd's user finds root's data")
-	m.await("etcdctl put greeting hello")
+	m.await(m.etcdctl + " put greeting hello")
 	m.stop(first)
 	refusal := first.WantStatus(31, "sh", "-c", exampleUnitCommand(t)).Stderr
 	assert.Contains(t, refusal, "chown -R")
@@ -169,9 +169,34 @@ func TestReadmeWithMistakes(t *testing.T) {
 	}
 	m.launch(first, exampleUnitCommand(t))
 	m.wantGreeting(first)
+}
 
-	t.Log("peer TLS after the plain trial")
+// TestReadmeWithACertificateOnEachHost runs the README's openssl command on every host, instead of copying its files.
+func TestReadmeWithACertificateOnEachHost(t *testing.T) {
+	forEveryChange(t)
+	t.Parallel()
+	m := newReadmeMachines(t)
+	initCommand, _ := readmeCommands(t)
+	var windows []*terminal
+	for _, h := range m.hosts {
+		m.sh(h, "cd /etc/etcd\n"+pagetest.Read(t, "../README.md").Block("certificate"))
+		window := m.openTerminal(h, "boot")
+		window.enter(initCommand)
+		windows = append(windows, window)
+	}
+	t.Log(windows[0].await("trusted-ca-file"))
+}
+
+func TestPeerTLSAfterAPlainTrial(t *testing.T) {
+	forEveryChange(t)
+	t.Parallel()
+	m := newMachines(t)
+	initCommand, etcdCommand := readmeCommands(t)
+	first := m.hosts[0]
+	m.Each(m.hosts, func(h *lab.Host) { m.launch(h, initCommand+"\n"+etcdCommand) })
+	m.await("etcdctl put greeting hello")
 	m.Each(m.hosts, m.stop)
+
 	withTLS := strings.Replace(m.config, "http://0.0.0.0:2380", "https://0.0.0.0:2380", 1)
 	first.Write("machine/etc/etcd/etcd.yaml", withTLS+"peer-transport-security:\n  auto-tls: true\n")
 	source := "static:?peer=https://etcd-1.example.org:2380&peer=https://etcd-2.example.org:2380&peer=https://etcd-3.example.org:2380"

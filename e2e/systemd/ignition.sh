@@ -4,7 +4,7 @@
 # The roots are Debian's. Two have a user etcd outside /etc/passwd, as Fedora CoreOS and Flatcar do.
 # Ignition reads its configuration from a file, and runs in the lab's network.
 #
-# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, jq, python3, curl, apt-get for Debian's Ignition,
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, jq, python3, curl, openssl, apt-get for Debian's Ignition,
 # and the tools butane and etcd-3.7.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -13,7 +13,9 @@ tools=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}
 # shellcheck source=e2e/systemd/lab.sh
 . e2e/systemd/lab.sh
 trap 'lab_down && rm -rf "$dir"' EXIT
-ran() { :; } # This stage runs no page's blocks.
+ran=/dev/null # The stage systemd checks that all blocks are run.
+# shellcheck source=e2e/readme.sh
+. e2e/readme.sh
 
 coreos=11 flatcar=12 without_user=13
 machines=("$coreos" "$flatcar" "$without_user")
@@ -30,14 +32,15 @@ serve_downloads() {
 	until_ok 60 "the web server" ip netns exec "$lab-$coreos" curl --noproxy '*' -fsSI $downloads/etcd
 }
 
-# example: the example, with that server and its checksums.
+# example: the example, with that server and its checksums. The shared volume stands in for the secret store.
 example() {
 	local name sum edits=()
 	for name in etcdinit etcd; do
 		sum=$(sha256sum <"$dir/www/$name" | cut -d ' ' -f 1)
 		edits+=(-e "\|/$name\"|s/…/$sum/")
 	done
-	sed "${edits[@]}" -e "s|https://downloads.example.org|$downloads|" deploy/systemd/provisioning/butane.yaml
+	sed "${edits[@]}" -e "s|https://downloads.example.org|$downloads|" \
+		-e 's|fetch-secrets .*# EDIT|cp /var/backups/etcd/tls.crt /var/backups/etcd/tls.key .|' deploy/systemd/provisioning/butane.yaml
 }
 
 # for_flatcar: make the changes that the example's comment asks for.
@@ -88,7 +91,7 @@ install -D /bin/true "$dir/bin/setfiles"
 echo SELINUXTYPE=targeted | install -D -m 0644 /dev/stdin "$base_root/etc/selinux/config"
 
 lab_net "${machines[@]}"
-grep -E '^(local=|host-record=|srv-host=_etcd-(server|client)\._tcp)' docs/install-systemd.md >"$dir/dns.conf"
+grep -E '^(local=|host-record=|srv-host=_etcd-server)' docs/install-systemd.md >"$dir/dns.conf"
 dns_up "$dir/dns.conf"
 serve_downloads
 for n in "${machines[@]}"; do machine "$n"; done
@@ -103,10 +106,18 @@ rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d,tmpfiles.d} # what that attempt
 example | ignite $coreos || ignition_fail "fails beside the system's own user etcd"
 example | for_flatcar | ignite $flatcar || ignition_fail "fails with a read-only /usr"
 example | ignite $without_user || ignition_fail "fails without a user etcd"
-cmp "$dir/$coreos/tree/etc/etcd/etcd.yaml" deploy/systemd/config-file/etcd.yaml
+cmp "$dir/$coreos/tree/etc/etcd/etcd.yaml" deploy/systemd/quick-start/etcd.yaml
 cmp "$dir/$coreos/tree/etc/systemd/system/etcd.service" deploy/systemd/exec/etcd.service
 
+# At first, the secret store returns an error message in place of the key.
+mkdir "$dir/shared"
+env -C "$dir/shared" sh -ec "$(block docs/install-systemd.md quick-certificate)" 2>/dev/null
+mv "$dir/shared/tls.key" "$dir/"
+echo 'access denied' >"$dir/shared/tls.key"
 for n in "${machines[@]}"; do boot "$n"; done
+until_ok 120 "the failed fetch" every sh -c "journalctl -u etcd | grep 'was not fetched'"
+every sh -ec 'test ! -e /etc/etcd/tls.key; test "$(systemctl show etcd -P ExecMainPID)" = 0' || fail "etcd starts without its key"
+cp "$dir/tls.key" "$dir/shared/"
 until_ok 120 "etcd on every machine" every systemctl status etcd --full --no-pager
 until_ok 60 "a healthy cluster" on $flatcar /opt/bin/etcdinit members
 grep -q '3 of 3 voters are healthy' "$dir/last" || fail "not one cluster of three: $(cat "$dir/last")"
@@ -115,5 +126,8 @@ for n in $coreos $flatcar; do
 done
 [ "$(on $without_user stat -c %U /var/lib/etcd/default/member)" = etcd ] || fail "the new user does not own the data"
 on $without_user getent passwd etcd | grep -q nologin || fail "the new user can log in"
+for n in "${machines[@]}"; do closed_to_strangers "$n" "$dir/shared"; done
+rm "$dir"/shared/tls.*
+on $coreos systemctl restart etcd || fail "a restart needs the secret store"
 every test -s /var/lib/etcdinit/etcdinit.prom || fail "a machine has no metrics"
 echo "ci: the Ignition example has booted a cluster, on systems with and without their own user etcd"

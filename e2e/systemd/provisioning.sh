@@ -31,13 +31,14 @@ provisioning_root() {
 	sed -i /pam_loginuid/d "$base_root/etc/pam.d/sshd"
 }
 
-# start_workstation: boot it with a clone and a web server for the package and etcd's archive.
+# start_workstation: boot it with a clone and a web server for the package, etcd's archive and the certificate.
 start_workstation() {
 	local machines=("$workstation")
 	start_machines
 	cp -r --parents deploy/systemd "$workstation_clone/"
 	cp $examples/ansible.yaml "$workstation_clone/"
 	cp "$dir"/older/*.deb "$workstation_clone/etcdinit.deb"
+	quick_certificate $provisioned_domain "$workstation_clone"
 	tar -C "$tools" -ch etcd-3.7/{etcd,etcdctl} | gzip -1 >"$workstation_clone/etcd-linux-amd64.tar.gz"
 	on $workstation systemd-run --quiet python3 -m http.server --directory /srv/etcdinit 8000
 	until_ok 60 "the web server" on $workstation curl -fsSI $downloads/etcdinit.deb
@@ -97,12 +98,15 @@ playbook_refusals() {
 }
 
 playbook_bootstrap() {
-	# The first host already waits for the wrong domain, the second has a setting of its own, and the third
-	# has the size of an earlier inventory.
-	sh_on 81 "$(block "$manual" exec | sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
+	# The first host already waits for the wrong domain, with that domain's certificate. The second has a setting of its own, and
+	# the third has the size of an earlier inventory.
+	sh_on 81 "$({ block "$manual" quick-certificate; block "$manual" exec; } |
+		sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
 	sh_on 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
 	sh_on 83 "printf '%s\n' '# BEGIN etcdinit playbook' ETCDINIT_SIZE=1 '# END etcdinit playbook' >$settings"
-	play_passes --forks 1
+	play_passes --forks 1 --diff
+	! grep -q 'PRIVATE KEY' "$dir/play" || fail "the playbook prints the key"
+	closed_to_strangers 82 "$workstation_clone"
 	sh_on 83 'etcdinit members'
 	put ansible
 	healthy ansible
@@ -113,14 +117,17 @@ playbook_bootstrap() {
 	step "Ansible: the corrected run boots the cluster with one fork, and keeps the hosts' settings"
 
 	play_refuses 'discover.*--size' -e size=2 --limit 192.0.2.83
+	cp "$dir"/81/tree/srv/etcdinit/tls.{crt,key} "$workstation_clone/"
+	play_refuses 'tls.crt - differ'
+	cp "$dir"/source/tls.{crt,key} "$workstation_clone/"
 	play_is_idle
 	play_is_idle --check
-	step "Ansible: a wrong size, a second run and --check change nothing"
+	step "Ansible: a wrong size, another certificate, a second run and --check change nothing"
 }
 
 playbook_rolling_change() {
 	local n ready
-	echo 'listen-metrics-urls: http://127.0.0.1:2381' >>"$workstation_clone/deploy/systemd/config-file/etcd.yaml"
+	echo 'listen-metrics-urls: http://127.0.0.1:2381' >>"$workstation_clone/deploy/systemd/quick-start/etcd.yaml"
 
 	# While the first member cannot start, a restart of another one would cost the quorum.
 	sh_on 81 'systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/away'
@@ -148,10 +155,11 @@ with_playbook() {
 	shut_down
 }
 
-# user_data_script: the script that cloud-init makes of runcmd, with the lab's domain and downloads.
+# user_data_script: the script that cloud-init makes of runcmd, with the lab's domain, downloads and secret store.
 user_data_script() {
 	on $workstation python3 -c 'import sys; from cloudinit import util; print(util.shellify(util.load_yaml(sys.stdin.read())["runcmd"]))' <$examples/cloud-init.yaml |
-		sed "s/^DOMAIN=.*/DOMAIN=$provisioned_domain/; s|https://downloads.example.org|$downloads|; s|https://github.com/[^ ]*-linux-|$downloads/etcd-linux-|"
+		sed "s/^DOMAIN=.*/DOMAIN=$provisioned_domain/; s|https://downloads.example.org|$downloads|; s|https://github.com/[^ ]*-linux-|$downloads/etcd-linux-|" |
+		sed "s|^fetch-secrets .*|curl -sSO $downloads/tls.crt -O $downloads/tls.key|"
 }
 
 # adds_only_the_size N COMMANDS: they add the size to a file without a final newline, and keep an existing size.
@@ -181,9 +189,15 @@ with_user_data() {
 	[[ $script != *https://* ]] || fail "the user data downloads from another host: $script"
 	unprovisioned_machines 84 85 86
 	! on 84 sh -c "${script/etcd-linux/missing}" >/dev/null 2>&1 || fail "the user data continues after a failed download"
+	# Without --fail, curl saves the server's error page, and succeeds.
+	! on 84 sh -c "${script/$downloads\/tls.key/$downloads/missing/tls.key}" >"$dir/last" 2>&1 || fail "the user data continues without the key"
+	saw 'was not fetched'
+	on 84 test ! -e /etc/systemd/system/etcd.service || fail "the user data installs the unit without the key"
 	every sh -c "$script" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the user data fails"; }
 	until_ok 90 "a cluster from the user data" every etcdinit members
 	put user-data
+	closed_to_strangers 84 "$workstation_clone"
+	[ "$(on 84 find /tmp /etc -name tls.key)" = /etc/etcd/tls.key ] || fail "the user data leaves a copy of the key"
 
 	sh_on 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
 	adds_only_the_size 85 "$script"
@@ -200,7 +214,7 @@ with_user_data() {
 }
 
 provisioning() {
-	local base_root=$dir/provisioning-base health=members started=$SECONDS
+	local base_root=$dir/provisioning-base health etcdctl srv_suffix started=$SECONDS
 	provisioning_root
 	start_workstation
 	step "booted a workstation with $(on $workstation dpkg-query -Wf '${Package} ${Version} ' ansible-core cloud-init)"

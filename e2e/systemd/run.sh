@@ -62,8 +62,38 @@ ran=$dir/ran
 # shellcheck source=e2e/systemd/plugin.sh
 . e2e/systemd/plugin.sh
 
-# The manual's block that checks the cluster, and how etcdctl reaches a machine's own etcd.
-health=health etcdctl=(etcdctl --endpoints=http://localhost:2379)
+# without_tls: set the commands that check the cluster, how etcdctl reaches a machine's own etcd, and the SRV records' suffix.
+without_tls() {
+	health='etcdctl endpoint health --endpoints=http://etcd-1.example.org:2379,http://etcd-2.example.org:2379,http://etcd-3.example.org:2379'
+	etcdctl=(etcdctl --endpoints=http://localhost:2379)
+	srv_suffix=
+}
+without_tls
+
+# quick_certificate DOMAIN FOLDER...: make the quick start's certificate, copy it to these folders, and use it for the checks.
+quick_certificate() {
+	local folder variables
+	here "$(block $manual quick-certificate | sed "s/^DOMAIN=.*/DOMAIN=$1/")" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the quick start's certificate cannot be made"; }
+	for folder in "${@:2}"; do cp "$dir"/source/tls.{crt,key} "$folder/"; done
+	variables=$(block $manual quick-etcdctl)
+	ran "$variables"
+	health=$(block $manual health)
+	etcdctl=(sh -ec "$variables"'; exec etcdctl "$@"' sh)
+	srv_suffix=-ssl
+}
+
+# quick_start: the manual's section, on the machines 21 to 23.
+quick_start() {
+	quick_certificate example.org "$dir"/2[12]/tree/srv/etcdinit
+	records
+	! on 23 bash -c "$(block $manual exec)" 2>/dev/null || fail "the quick start succeeds without the certificate"
+	on 23 test ! -e /etc/systemd/system/etcd.service || fail "the quick start continues without the certificate"
+	cp "$dir"/source/tls.{crt,key} "$dir/23/tree/srv/etcdinit/"
+	sh_on 21 "$(sed -n 's/.*`\(etcdinit discover [^`]*\)`.*/\1/p' $manual)"
+	sed 's/192\.0\.2\.2/192.0.2.1/' "$dir/last" | diff - <(sed -n '/^   SELF /,/etcd-3/s/^   //p' $manual) || fail "the quick start shows another output of discover"
+	set_up exec $manual
+	closed_to_strangers 21 "$dir/source"
+}
 
 # ctl I ARGUMENT...: etcdctl on the machine with this index.
 ctl() {
@@ -72,12 +102,11 @@ ctl() {
 	on "$n" "${etcdctl[@]}" "$@"
 }
 
-# records [-ssl]: the manual's records, without or with TLS, for the current machines. Those after the third
-# get copies of the third's.
+# records: the manual's records, with $srv_suffix, for the current machines. Those after the third get copies of the third's.
 records() {
 	local n lines
 	printf 'port=53\nlisten-address=192.0.2.53\nbind-interfaces\n%s\n' "$(grep '^local=' $manual)" >"$dir/dns.conf"
-	lines=$(grep -E "^(host-record=|srv-host=_etcd-(server|client)${1-}\._tcp)" $manual)
+	lines=$(grep -E '^(host-record|srv-host)=' $manual | sed "s/-ssl\._tcp/$srv_suffix._tcp/")
 	for ((n = 1; n <= ${#machines[@]}; n++)); do
 		grep -F "etcd-$((n < 3 ? n : 3)).example.org" <<<"$lines" | sed "s/etcd-3\./etcd-$n./; s/192\.0\.2\.1[123]/192.0.2.${machines[n - 1]}/"
 	done >>"$dir/dns.conf"
@@ -118,7 +147,7 @@ drop_in_commands() {
 
 # healthy KEY: the first three answer, all are one cluster, and what the second was told as KEY the last knows.
 healthy() {
-	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$(block $manual $health)"
+	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$health"
 	[ "$(ctl -1 get --print-value-only "$1")" = "of $1" ] || fail "the key $1 is not there"
 	# shellcheck disable=SC2046 # a number each
 	[ "$(ctl 0 member list | cut -d , -f 3 | sort | tr -d '\n')" = "$(printf ' etcd-%d' $(seq ${#machines[@]}))" ] || fail "not the members of the records"
@@ -370,7 +399,7 @@ with_debian() {
 	step "refused with 43; followed: ${advice//$'\n'/; }"
 	every sh -ec "$advice"
 	every systemctl restart etcd || { on 11 systemctl status etcd --no-pager --full >&2; fail "etcd does not start"; }
-	on 11 sh -ec "$(block $manual health)" >/dev/null 2>&1 || fail "not healthy"
+	on 11 sh -ec "$health" >/dev/null 2>&1 || fail "not healthy"
 	put debian
 	healthy debian
 	for n in "${machines[@]}"; do
@@ -431,7 +460,8 @@ alone() {
 
 clear_machines() {
 	every sh -c 'systemctl disable --now etcd etcdinit etcdinit-promote etcdinit-snapshot.timer 2>/dev/null
-rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /var/lib/etcdinit/* /run/etcdinit /etc/etcd/etcdinit.env; systemctl daemon-reload; systemctl reset-failed' || true
+rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /var/lib/etcdinit/* /run/etcdinit /etc/etcd/etcdinit.env /etc/etcd/tls.*; systemctl daemon-reload; systemctl reset-failed' || true
+	without_tls
 	records
 }
 
@@ -463,7 +493,7 @@ forms() {
 			every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
 			set_up oneshot
 			;;
-		exec) set_up exec $manual ;;
+		exec) quick_start ;;
 		esac
 		put $form
 		healthy $form
@@ -508,7 +538,7 @@ forms() {
 # retries: what passes by itself is tried again, and what needs a human is not.
 retries() {
 	clear_machines
-	on 21 sh -ec "$(block $manual exec | sed 's/ && systemctl enable etcd && systemctl restart etcd//')"
+	sh_on 21 'install -m 0644 /usr/share/etcdinit/examples/exec/etcd.service /etc/systemd/system/; systemctl daemon-reload'
 	for unit in etcd.service etcdinit.service; do
 		again=$(retried $unit 20 30 31 32 33 34 40 41 42 43 44 45)
 		[ "$again" = "30 31 32 33 34 " ] || fail "$unit is tried again after: $again"
