@@ -22,8 +22,8 @@ a restore over the new cluster.
 {{- $time := "[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})" -}}
 {{- include "etcd.form" (list "restoreInPlace.requestedAt" (default "" $request.requestedAt) $time "the time of your request, as a fixed value (paste the output of date -u +%FT%TZ)") -}}
 {{- $backups := printf "%s/" (include "etcd.backupLocation" . | trimSuffix "/") -}}
-{{- if and .Values.backup.enabled (not .Values.backup.restore) (hasPrefix $backups $request.snapshot) -}}
-{{- fail "restoreInPlace.snapshot needs backup.restore=true, which lets the members read the backups" -}}
+{{- if and .Values.backup.existingClaim (not .Values.backup.restore) (hasPrefix $backups $request.snapshot) -}}
+{{- fail "restoreInPlace.snapshot needs backup.restore=true, which mounts the backup PVC in the members" -}}
 {{- end -}}
 {{- if .Values.updateStrategy.rollingUpdate | default dict | dig "partition" 0 | int -}}
 {{- fail "restoreInPlace.snapshot needs updateStrategy.rollingUpdate.partition=0, so that every new pod receives the restore request" -}}
