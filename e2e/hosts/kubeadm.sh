@@ -213,25 +213,52 @@ rewritten() {
 	healthy
 }
 
-# all_disks KEY: the cluster comes back from its newest snapshot, once the location is there.
+# all_disks KEY: the nodes wait with empty disks, until the page's commands restore the newest snapshot.
 all_disks() {
 	local n id newest
 	save "$1"
 	newest=$(basename -a "$dir"/shared/snapshots/etcd-* | tail -n 1)
 	id=$(cluster_id "${machines[0]}")
-	mv "$dir/shared/snapshots" "$dir/shared/away"
-	lose_disks "${machines[@]}"
-	until_ok 120 "a wait for the location" on_any log 'snapshots/ does not exist'
-	mv "$dir/shared/away" "$dir/shared/snapshots"
+	stop_pods "${machines[@]}"
+	sh_every 'find /var/lib/etcd -mindepth 1 -delete; rm -f /var/log/pods/*/etcd/*.log; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
+	for n in "${machines[@]}"; do until_ok 120 "the wait for the reader on machine $n" shows "$n" log manual://; done
+	sh_every 'test ! -e /var/lib/etcd/member'
+	refused "$n" "$(commands restore | sed s/snapshots/mistyped/)"
+	sh_every "$(commands restore)"
 	healthy
 	for n in "${machines[@]}"; do until_ok 30 "the snapshot's name in the log of machine $n" shows "$n" restored-file "$newest"; done
 	has "$1"
 	[ "$(cluster_id "${machines[0]}")" != "$id" ] || fail "the restored cluster has the old ID"
+	sh_on "$n" 'etcdinit snapshot save'
+	for n in "${machines[@]}"; do
+		rewritten "$n" sh_on "$n" "$(commands settings)"
+		runs_with "$n" ETCDINIT_RESTORE_SNAPSHOT=manual:// || fail "machine $n would restore automatically"
+	done
+}
+
+# stops_for_a_newer_snapshot DRY-RUN: the recovery reads the location in etcdinit.env, although it is given the moved manifest.
+# The copy's name stands for a snapshot with later writes.
+stops_for_a_newer_snapshot() {
+	local newest
+	newest=$(basename -a "$dir"/shared/snapshots/etcd-* | tail -n 1)
+	install -D "$dir/shared/snapshots/$newest" "$dir/shared/other/${newest%.db}000.db"
+	sh_every 'echo SNAPSHOT_LOCATION=/var/backups/etcd/other >>/etc/etcd/etcdinit.env'
+	! every sh -ec "$1" >"$dir/last" 2>&1 || fail "the dry run offers data that is older than a snapshot"
+	saw "other/${newest%.db}000.db"
+	sh_every "sed -i '\$d' /etc/etcd/etcdinit.env"
+}
+
+# stays_out N: a node whose member was removed keeps its data, and does not join again when the kubelet restarts its pod.
+stays_out() {
+	until_ok 60 "the removal" on "${machines[0]}" etcdinit members remove "$(name_of "$1")"
+	until_ok 180 "the refusal of the removed node" on "$1" sh -c "$(commands log) | grep 'etcdinit: .*removed'"
+	[ "$(ctl "${machines[0]}" member list | wc -l)" = 2 ] || fail "the removed node has joined again"
+	sh_on "$1" 'test -s /var/lib/etcd/member/snap/db'
 }
 
 # lost_quorum: after a power cut, two nodes boot with new disks. The page's commands keep a write that no snapshot has.
 lost_quorum() {
-	local n old newest dry_run neighbour recovered saved first=${machines[0]}
+	local n old newest dry_run neighbour first=${machines[0]}
 	save before-the-power-cut
 	put unsaved
 	power_off "${machines[@]}"
@@ -245,6 +272,7 @@ lost_quorum() {
 	stop_ignored_pods "${machines[@]}"
 	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
 	dry_run=$(block "$page" dry-run)
+	stops_for_a_newer_snapshot "$dry_run"
 	sh_every "$dry_run"
 	saw_as_on_page 'no data'
 	read -r _ old _ newest < <(grep -oE -- '--old-cluster [0-9a-f]+ --at-least [0-9/]+' "$dir/last") || fail "the dry run names no cluster"
@@ -252,13 +280,6 @@ lost_quorum() {
 	# The page runs this in the shell of the dry run, which has its variables.
 	sh_every "$(grep -v '^etcdinit ' <<<"$dry_run"; block "$page" rebirth | sed "s|OLD-CLUSTER-ID|$old|; s|TERM/ENTRY|$newest|")"
 	saw_as_on_page 'now start etcd here'
-	saw_as_on_page 'recovered revision'
-	recovered=$(sed -n 's/^recovered revision \([0-9]*\):.*/\1/p' "$dir/last" | sort -u)
-	on_page 'etcdinit snapshot list'
-	sh_on "$first" "$(grep '^export ' <<<"$dry_run"); etcdinit snapshot list"
-	saved=$(grep -oP " $old +\K[0-9]+" "$dir/last" | sort -n | tail -n 1) || fail "no snapshot of the old cluster is listed"
-	[ "$recovered" -ge "$saved" ] || fail "the recovered revision $recovered is below the snapshot's $saved"
-	[ "$recovered" -lt $((saved + 100)) ] || fail "the recovered revision $recovered includes the bump"
 	sh_every "$(block "$page" resume)"
 	healthy
 	has unsaved
@@ -325,7 +346,7 @@ with_argument() {
 	echo "${2/>etcd.new/$1 >etcd.new}"
 }
 
-# go_back_from_s3: the page's test of the restore, with a mark, S3 and encryption. The reader gives up once.
+# go_back_from_s3: the page's test of the restore, with a mark, S3, encryption and the automatic restore. The reader gives up once.
 go_back_from_s3() {
 	local n setting request first=${machines[0]}
 	s3_with_encryption
@@ -334,7 +355,7 @@ go_back_from_s3() {
 		sh_every "sed -i 's|^    env:|&\n    $setting|' /etc/kubernetes/patches/etcd-settings*"
 	done
 	sh_every "touch /var/lib/etcd/.etcd-volume
-sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|/var/backups/etcd/snapshots/|\"$bucket\"|' /etc/kubernetes/patches/etcd-settings*"
+sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|manual://|$bucket|' /etc/kubernetes/patches/etcd-settings*"
 	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$(block "$page" settings)"; done
 	choose_snapshot
 	request=$(filled "$(commands request)")
@@ -443,4 +464,6 @@ with_kubeadm() {
 	step "$kind: gone back to an encrypted snapshot in S3, after giving up once"
 	late_volume
 	step "$kind: the pods have started on data volumes that were mounted late"
+	stays_out 43
+	step "$kind: a removed node stays out"
 }

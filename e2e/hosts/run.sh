@@ -79,13 +79,6 @@ shows() {
 	grep -F -- "$3" "$dir/shown" | grep -vF '"msg"' || { cat "$dir/shown"; return 1; }
 }
 
-# on_any BLOCK TEXT: the same on at least one machine. In a restore, one node reports the problem, and the others wait for it.
-on_any() {
-	local n
-	for n in "${machines[@]}"; do ! shows "$n" "$@" || return 0; done
-	return 1
-}
-
 ctl() {
 	local n=$1
 	shift
@@ -153,6 +146,7 @@ before_the_prefix() {
 	saw "$1"
 	for n in "${machines[@]}"; do
 		sh_on "$n" "$backups"
+		sh_on "$n" 'grep -x SNAPSHOT_LOCATION=/var/backups/etcd/snapshots /etc/etcd/etcdinit.env'
 		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
 	done
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"
@@ -169,9 +163,9 @@ save() {
 	sh_on "${machines[1]}" 'echo ETCDINIT_MIN_AGE=0s >>/etc/etcd/etcdinit.env; systemctl start etcdinit-snapshot'
 }
 
-# forecast N: the page's command announces the restore.
+# forecast N: the page's command announces the wait for a manual restore.
 forecast() {
-	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
+	until_ok 120 "the forecast of machine $1" shows "$1" forecast 'if all disks are lost: wait, then stop (34)'
 }
 
 # s3_with_encryption: start an S3 server, and let all machines save encrypted snapshots to it, as backup.md says.

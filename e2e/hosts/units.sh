@@ -184,31 +184,19 @@ with_autobase() {
 	sh_every "$(commands give-to-root)"
 	sh_every 'test -z "$(find /etc/etcd ! -user root -o -perm /go=w)"'
 	adopt /etc/etcd/etcd.conf
-	manual_restore
+	restore_automatically
 	start_over /etc/etcd/etcd.conf
 }
 
-# manual_restore: no cluster starts on empty disks, although the playbook's file has the state new.
-manual_restore() {
-	local n=${machines[0]} lose='systemctl stop etcd; rm -r /var/lib/etcd/member'
-	sh_every "$(block docs/clients.md manual-restore)"
-	sh_on "$n" 'grep STATE=.new /etc/etcd/etcd.conf; systemctl restart etcd'
-	until_ok 30 "the forecast with manual://" shows "$n" forecast 'if all disks are lost: wait'
-	sh_on "$n" "$lose"
-	sh_on "$n" "$(block docs/recovery.md restart)"
-	healthy
-	save patroni
-
-	sh_every "$lose"
+# restore_automatically: the reader chooses the automatic restore, and all disks are lost.
+restore_automatically() {
+	sh_every "$(block docs/backup.md automatic)"
+	save automatic
+	sh_every 'systemctl stop etcd; rm -r /var/lib/etcd/member'
 	sh_every "$(block docs/recovery.md restart)"
-	until_ok 60 "the wait for a running cluster" every sh -c 'systemctl show etcd -P StatusText | grep "running cluster"'
-	sh_every 'test ! -e /var/lib/etcd/member'
-	sh_every "$(recovery_commands restore)"
-	sh_every "$(recovery_commands start)"
 	healthy
-	has patroni
-	sh_every "$(recovery_commands restore-finish)"
-	step "$kind: with manual://, a disk is replaced, and only the reader restores"
+	has automatic
+	step "$kind: with the automatic restore, the cluster is back without the reader"
 }
 
 # start_over FILE: after the page's commands, each member restarts with its data, and a playbook that deletes the data gets an empty cluster.
@@ -231,10 +219,11 @@ start_over() {
 
 # adopt FILE [REPLACE-AFTER]: the page's steps, on hosts whose settings are in this file.
 adopt() {
-	local n id start lose='systemctl stop etcd; rm -rf /var/lib/etcd; mkdir /var/lib/etcd'
+	local n id start lose='systemctl stop etcd; find /var/lib/etcd -mindepth 1 -delete; install -d -o root -g root -m 0755 /var/lib/etcd'
 	start=$(block docs/recovery.md disk)$'\n'$(block docs/recovery.md restart)
 	[ "$kind" != kubespray ] || start=${start/-o etcd /} # its etcd runs as root
 	before_the_prefix "$1"
+	sh_every 'mount --bind /var/lib/etcd /var/lib/etcd' # the data volume
 	for n in "${machines[@]}"; do
 		id=$(member_id "$n")
 		sh_on "$n" "$(commands settings)"
@@ -265,9 +254,14 @@ adopt() {
 	id=$(cluster_id "$n")
 	sh_every "$lose"
 	for n in "${machines[@]}"; do sh_on "$n" "$start"; done
+	until_ok 60 "the wait for the reader" every sh -c 'systemctl show etcd -P StatusText | grep "running cluster"'
+	sh_every 'test -z "$(find /var/lib/etcd -name member)"'
+	sh_every "$(recovery_commands restore)"
+	sh_every "$(recovery_commands start)"
+	sh_every "$(recovery_commands restore-finish)"
 	healthy
 	has saved
 	[ "$(cluster_id "$n")" != "$id" ] || fail "the restored cluster has the old ID"
 	save restored
-	step "$kind: all disks are lost, and the cluster is back with its data"
+	step "$kind: all disks are lost, and the members wait until the reader restores"
 }
