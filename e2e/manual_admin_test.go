@@ -5,6 +5,7 @@ package e2e
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -24,10 +25,15 @@ type admin struct {
 	*site
 
 	t *testing.T
+	// checkout and program are set if the reader follows another version's manual, and installs that version.
+	checkout, program string
 }
 
 func (a *admin) read(link string) *pagetest.Section {
 	a.t.Helper()
+	if a.checkout != "" {
+		link = filepath.Join(a.checkout, strings.TrimPrefix(link, "../"))
+	}
 	return pagetest.ReadSection(a.t, link)
 }
 
@@ -60,15 +66,21 @@ func (a *admin) try(commands string, h *lab.Host) lab.Result {
 	return h.Run("env", a.shellArgs(commands)...)
 }
 
-// run runs commands on all of these hosts at the same time, and returns the first one's output. All must succeed.
-func (a *admin) run(commands string, hosts ...*lab.Host) string {
-	a.t.Helper()
+// tryAll runs commands on all of these hosts at the same time.
+func (a *admin) tryAll(commands string, hosts ...*lab.Host) []lab.Result {
 	results := make([]lab.Result, len(hosts))
 	var shells sync.WaitGroup
 	for i, h := range hosts {
 		shells.Go(func() { results[i] = a.try(commands, h) })
 	}
 	shells.Wait()
+	return results
+}
+
+// run is like tryAll, but all hosts must succeed. It returns the first one's output.
+func (a *admin) run(commands string, hosts ...*lab.Host) string {
+	a.t.Helper()
+	results := a.tryAll(commands, hosts...)
 	for i, result := range results {
 		require.Zero(a.t, result.Status, "%s: %s\n%s%s", hosts[i].Name, commands, result.Stdout, result.Stderr)
 	}
@@ -149,6 +161,9 @@ func (a *admin) assignment(key string) string {
 func (a *admin) asEtcdRoot(commands string) string {
 	variables := a.read(installPage + "#etcdctl-as-root").Block("etcdctl")
 	certificates, user, _ := strings.Cut(variables, "\n")
+	if a.selfSigned {
+		certificates = a.read(installPage + "#quick-start").Block("quick-etcdctl")
+	}
 	if a.tls {
 		commands = certificates + "\n" + commands
 	}

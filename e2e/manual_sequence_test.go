@@ -100,6 +100,7 @@ func TestManualRareTasks(t *testing.T) {
 	})
 	t.Run(existingClusterSetup.name, func(t *testing.T) {
 		followManual(t, existingClusterSetup, []manualTask{
+			{"total loss", (*admin).stayDownUntilRestore},
 			{"go back without a quorum", (*admin).goBackWithoutQuorum},
 			{"give up after a commit", (*admin).replaceCommittedMember},
 			{"move to DNS", (*admin).moveToDNS},

@@ -10,8 +10,8 @@ import (
 )
 
 func (a *admin) renewCertificates() {
-	if !a.tls {
-		a.t.Skip("this setup has no certificates")
+	if !a.tls || a.selfSigned {
+		a.t.Skip("this setup has no certificates to renew")
 	}
 	renew := a.read(operationsPage + "#rotate-certificates").Block("renew")
 	a.run(a.fill(renew, "-days 365", "-days 1"), a.desk) // This stands for the year that has passed.
@@ -84,8 +84,8 @@ func (a *admin) turnOnAuthentication() {
 
 	a.run(steps.Block("auth"), first)
 	a.run(steps.Block("auth"), first) // The page promises that this is safe.
+	require.Contains(a.t, a.try(a.asEtcdRoot("etcdctl get key"), first).Stderr, "permission denied")
 	a.auth = true
-	require.Contains(a.t, a.try("etcdctl get key", first).Stderr, "user name is empty")
 }
 
 func (a *admin) changePassword() {
