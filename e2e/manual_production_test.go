@@ -49,6 +49,7 @@ func (a *admin) startOver() {
 	a.run(steps.Inline("systemctl stop etcd etcdinit-snapshot.timer"), a.members...)
 	a.run(steps.Follow("recovery.md#move-a-members-data-aside").Block("aside"), a.members...)
 	a.run("sed -i s/snapshots/second/ /etc/etcd/etcdinit.env", a.members...)
+	a.run(steps.Inline("sed -i /^ETCDINIT_RESTORE_SNAPSHOT=/d /etc/etcd/etcdinit.env"), a.members...)
 	start := steps.Follow("install-systemd.md#first-start")
 	a.run(a.fill(start.Block("location"), "snapshots", "second"), first)
 	a.run(start.Block("first-start"), a.members...)
@@ -61,15 +62,7 @@ func (a *admin) startOver() {
 // Each task must leave manual:// in place, so the members still wait at the end.
 func TestManualRestoreOnProduction(t *testing.T) {
 	t.Parallel()
-	setup := productionSetup
-	setup.restores = false
-	setup.install = func(a *admin) {
-		a.installProduction()
-		a.read(installPage + "#backups").Follow("clients.md#what-a-restore-does-to-clients")
-		steps := a.read(clientsPage + "#wait-for-a-manual-restore")
-		a.run(steps.Block("manual-restore"), a.members...)
-	}
-	followManual(t, setup, []manualTask{
+	followManual(t, productionSetup, []manualTask{
 		{"go back", (*admin).goBack},
 		{"lost quorum", (*admin).recoverQuorum},
 		{"total loss", (*admin).stayDownUntilRestore},

@@ -49,10 +49,10 @@ func exampleUnitCommand(t *testing.T) string {
 	return asEtcdUser + strings.Join(variables, " ") + " " + lines[1]
 }
 
-// wantWholeBlock fails unless one block of the page is the screen. IDs, roles, figures and column widths may differ.
+// wantWholeBlock fails unless one block of the page is the screen. IDs, roles, figures, dates and column widths may differ.
 func wantWholeBlock(t *testing.T, page *pagetest.Page, screen string) {
 	t.Helper()
-	variable := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|\b(leader|voter)\b|  +\d[0-9.]*| +`)
+	variable := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|\b(leader|voter)\b|  +\d[0-9.-]*| +`)
 	block := variable.ReplaceAllString("```\n"+screen+"```", "#")
 	if !strings.Contains(variable.ReplaceAllString(page.Text, "#"), block) {
 		t.Errorf("%s has no block with this screen:\n%s", page.Path, screen)
@@ -184,7 +184,7 @@ func TestReadmeWithACertificateOnEachHost(t *testing.T) {
 		window.enter(initCommand)
 		windows = append(windows, window)
 	}
-	t.Log(windows[0].await("trusted-ca-file"))
+	assert.Contains(t, windows[0].await("hint: give every node the peer trusted-ca-file"), "not signed by a trusted CA")
 }
 
 func TestPeerTLSAfterAPlainTrial(t *testing.T) {

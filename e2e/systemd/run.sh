@@ -310,7 +310,7 @@ disaster() {
 # automatic_restore KEY: after the manual's steps for backups, all machines boot with empty disks, and the key is back.
 automatic_restore() {
 	local n
-	must "${machines[0]}" location
+	set_up location $backup >/dev/null
 	must "${machines[0]}" save $backup
 	for n in "${machines[@]}"; do must "$n" status $backup; done
 	set_up automatic $backup
