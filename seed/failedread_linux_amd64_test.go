@@ -38,7 +38,7 @@ func readCases() []readCase {
 	return []readCase{
 		{
 			name: "a member", arrange: usedMember, shows: `Kind "valid"`,
-			readers: []string{readVerify, readIdentify, readPast, readAuth},
+			readers: []string{readVerify, readIdentify, readPosition, readAuth},
 			sample:  `^(openat|flock|fstat|read) .*(db|wal|json) #[12]$|^pread64 .*db #[14]$`,
 		},
 		{
@@ -47,7 +47,7 @@ func readCases() []readCase {
 		},
 		{name: "a restore by etcdctl 3.4", arrange: restoredBy34, readers: inspect, shows: `Kind "valid"`},
 		{
-			name: "a database ahead of its log", arrange: databaseAhead, readers: []string{readPast}, shows: `"index":20`,
+			name: "a database ahead of its log", arrange: databaseAhead, readers: []string{readPosition}, shows: `"index":20`,
 			sample: `^pread64 .*db #[14]$`,
 		},
 		{
@@ -68,7 +68,7 @@ func readCases() []readCase {
 		{name: "a withdrawn seed", arrange: withdrawnSeed, readers: inspect, shows: "Withdrawn ["},
 		{name: "a volume that is not mounted", arrange: danglingLink, readers: inspect, shows: "Misplaced true"},
 		{
-			name: "a committed recovery", arrange: committedRecovery, readers: inspect, shows: `Rebirth "/`,
+			name: "a committed recovery", arrange: committedRecovery, readers: inspect, shows: `RecoveryDir "/`,
 			sample: `^newfstatat .*rebirth/data/member #1$`,
 		},
 		{
@@ -270,8 +270,8 @@ func failRead(t *testing.T, h helper, root string, act action, truth traced) {
 	})
 }
 
-// TestFailedReadsOfSettle: the swap of a recovery loses neither the old data nor the new, and blames neither.
-func TestFailedReadsOfSettle(t *testing.T) {
+// TestFailedReadsOfFinishRecovery: the swap of a recovery loses neither the old data nor the new, and blames neither.
+func TestFailedReadsOfFinishRecovery(t *testing.T) {
 	ci.AlsoIn(ci.Crash)
 	short(t)
 	all := ci.In(ci.Crash)

@@ -19,7 +19,7 @@ func Sync(st *State) error {
 	}
 	dirs, err := resolvedLayout(st.DataDir, st.WALDir)
 	if err == nil {
-		err = confirm(dirs, st)
+		err = syncState(dirs, st)
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
@@ -37,7 +37,7 @@ func Sync(st *State) error {
 	return err
 }
 
-func confirm(dirs layout, st *State) error {
+func syncState(dirs layout, st *State) error {
 	switch {
 	case st.Kind == Empty && st.DiskID != "":
 		t, err := readDiskIDDirs(dirs)
@@ -57,12 +57,12 @@ func confirm(dirs layout, st *State) error {
 		if len(t.paths()) > 0 {
 			return &Error{Kind: Changed, Msg: "the seed in " + st.DataDir + " is not finished: its disk ID is still there"}
 		}
-		return confirmSeed(dirs, st)
+		return syncSeed(dirs, st)
 	}
 	return &Error{Kind: Changed, Msg: st.DataDir + " has no data to sync"}
 }
 
-func confirmSeed(dirs layout, st *State) error {
+func syncSeed(dirs layout, st *State) error {
 	l, err := list(dirs)
 	if err != nil {
 		return readError(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdinit/etcdinit/plugins"
 )
 
-// DefaultTimeout is the default time limit for each call to the plugin under test.
-const DefaultTimeout = 10 * time.Second
+// defaultTimeout is the default time limit for each call to the plugin under test.
+const defaultTimeout = 10 * time.Second
 
 // Options specifies how to call the plugin.
 type Options struct {
@@ -26,7 +26,7 @@ type Options struct {
 	Size int
 	// Env is the plugin's environment. Each entry has the form NAME=value.
 	Env []string
-	// Timeout is the time limit for each call. If it is zero, DefaultTimeout is used.
+	// Timeout is the time limit for each call. If it is zero, the limit is 10 seconds.
 	Timeout time.Duration
 }
 
@@ -107,7 +107,7 @@ type check struct {
 // separately. A check that depends on a failed check is skipped.
 func Run(ctx context.Context, path string, opts Options) Report {
 	if opts.Timeout <= 0 {
-		opts.Timeout = DefaultTimeout
+		opts.Timeout = defaultTimeout
 	}
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs

@@ -21,7 +21,7 @@ import (
 const (
 	// inspectLimit ends the wait for a disk that hangs.
 	inspectLimit = 2 * time.Minute
-	// newDataDir is the data directory within output.Disk.Rebirth. A test in the main module compares it with seed.RebirthDirs.
+	// newDataDir is the data directory within output.Disk.Rebirth. A test in the main module compares it with seed.RecoveryDirs.
 	newDataDir = "data"
 )
 
