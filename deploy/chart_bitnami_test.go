@@ -107,6 +107,11 @@ kind: Service
 metadata: {name: etcd, namespace: etcd, managedFields: `+tt.managedFields+`}
 spec: {type: LoadBalancer, loadBalancerClass: example.org/lb}`)["Service etcd/etcd"]
 
+		takenOver := mustUpgrade(t, live, "helm", "--set", takeover+",service.type=LoadBalancer")
+		if tt.serviceType != "LoadBalancer" { // The takeover itself cannot change the type.
+			live["StatefulSet etcd/etcd"] = takenOver["StatefulSet etcd/etcd"]
+		}
+
 		all := mustUpgrade(t, live, "helm", "--set", takeover+",service.type="+tt.serviceType)
 
 		assert.Equal(t, tt.want, at(all["Service etcd/etcd"], "spec/loadBalancerClass"), name)
@@ -123,4 +128,30 @@ func TestChartPageNamesDirectoryForBitnamiSnapshots(t *testing.T) {
 	values := valuesFile(t, parse(t, withName(page.Block("backup-values"))))
 	all := mustUpgrade(t, bitnami(t, false /* old */), "helm", "--set", takeover, "-f", values)
 	assert.Equal(t, withName("NAME-snapshotter/"+directory[1]), at(all["ConfigMap etcd/etcd"], "data/backup-directory"))
+}
+
+func TestChartTakeoverKeepsTheServiceType(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ before, after, want string }{
+		{"LoadBalancer", "ClusterIP", "Set service.type=LoadBalancer"},
+		{"LoadBalancer", "NodePort", "Set service.type=LoadBalancer"},
+		{"NodePort", "ClusterIP", "Set service.type=NodePort"},
+		{"ClusterIP", "LoadBalancer", ""},
+	} {
+		live := bitnami(t, false /* old */)
+		live["Service"] = parse(t, "{apiVersion: v1, kind: Service, metadata: {name: etcd}, spec: {type: "+tt.before+"}}").(object)
+		_, err := upgrade(t, live, "helm", "--set", takeover+",service.type="+tt.after)
+		refused(t, err, tt.want)
+	}
+}
+
+func TestChartTakeoverKeepsBitnamisSnapshots(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]string{"yes": "could delete the PVC with its snapshots", "no": ""} {
+		live := bitnami(t, false /* old */)
+		etcd := at(podSpec(live["StatefulSet etcd/etcd"]), "containers/etcd").(object)
+		etcd["env"] = append(etcd["env"].([]any), object{"name": "ETCD_DISASTER_RECOVERY", "value": value})
+		_, err := upgrade(t, live, "helm", "--set", takeover)
+		refused(t, err, want)
+	}
 }

@@ -52,6 +52,7 @@ func TestChartChecksTheRestoreRequest(t *testing.T) {
 		{"requestedAt=2026-05-01T12:00:00+02:00", "", ""},
 		{"snapshot=/backup/etcd/a.db", backups, "needs backup.restore=true"},
 		{"snapshot=/backup/etcd/a.db", backups + ",backup.restore=true", ""},
+		{"snapshot=s3://b/p/a.db", withS3, ""},
 		{"snapshot=https://backup.example.org/a.db", backups, ""},
 		{"cluster=a1", "updateStrategy.rollingUpdate.partition=1", "partition=0"},
 	} {
@@ -63,7 +64,7 @@ func TestChartChecksTheRestoreRequest(t *testing.T) {
 // The value restarts no pod, and gives the members no private key that they would otherwise lack.
 func TestChartPassesManualRestoreOnlyInItsConfigMap(t *testing.T) {
 	t.Parallel()
-	const backups = "backup.enabled=true,backup.existingClaim=backups,backup.encryption.existingSecret=key"
+	const backups = "backup.enabled=true,backup.existingClaim=backups,backup.encryption.existingSecret=key," + withEncryption
 	for _, values := range []string{backups, backups + ",backup.restore=true"} {
 		without := chart(t, "--set", values)
 		with := chart(t, "--set", values+",etcdinit.restoreSnapshot=manual://")
