@@ -1,5 +1,0 @@
-{{- include "etcd.prepare" . }}
-{{- range .Values.extraDeploy }}
----
-{{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}
-{{- end }}
