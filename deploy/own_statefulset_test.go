@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 
@@ -49,4 +50,16 @@ func TestOwnCronJobStepsNameEachValueToReplace(t *testing.T) {
 		assert.Contains(t, cronJob, name)
 		assert.Contains(t, section, "`"+name+"`")
 	}
+}
+
+// The kubectl plugin takes the private key for a restore from the CronJob.
+func TestOwnCronJobCanReadItsEncryptedSnapshots(t *testing.T) {
+	t.Parallel()
+	page := pagetest.Read(t, "../docs/operations-kubernetes.md")
+	pod := podSpec(parse(t, readFile(t, "kubernetes/backup-cronjob.yaml")).(object))
+	identity, ok := at(parse(t, page.Block("recipient")), "env/ETCDINIT_AGE_IDENTITY_FILE/value").(string)
+	require.True(t, ok, "the page sets no private key")
+
+	assert.Equal(t, path.Dir(identity), at(pod, "containers/save/volumeMounts/key/mountPath"))
+	assert.Contains(t, page.Block("backup-key"), fmt.Sprint(at(pod, "volumes/key/secret/secretName"), " --from-file=", path.Base(identity), "="))
 }
