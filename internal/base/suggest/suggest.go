@@ -4,6 +4,7 @@ package suggest
 import (
 	"math"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hbollon/go-edlib"
 )
@@ -21,6 +22,9 @@ func Closest(given string, names []string) string {
 		if len(name) < 3 || len(given) < 3 {
 			continue
 		}
+		if lengthGap(given, name) >= least { // The distance is at least as large, and takes much longer to compute.
+			continue
+		}
 		if d := edlib.OSADamerauLevenshteinDistance(given, name); d < least {
 			best = name
 			least = d
@@ -29,9 +33,18 @@ func Closest(given string, names []string) string {
 	return best
 }
 
+func lengthGap(a, b string) int {
+	gap := utf8.RuneCountInString(a) - utf8.RuneCountInString(b)
+	return max(gap, -gap)
+}
+
+// maxCompared limits the time that Nearest takes. It is more than the length of any real name.
+const maxCompared = 100
+
 // Nearest returns the most similar name, however far off it is. A name that contains the given one,
 // or is contained in it, comes first.
 func Nearest(given string, names []string) string {
+	given = given[:min(len(given), maxCompared)]
 	best := ""
 	least := math.MaxInt
 	for _, name := range names {

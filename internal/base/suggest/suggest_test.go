@@ -1,6 +1,11 @@
 package suggest
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestClosest(t *testing.T) {
 	names := []string{"name", "data-dir", "cors", "config-file", "initial-cluster-token", "-o"}
@@ -13,4 +18,16 @@ func TestClosest(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", given, got, want)
 		}
 	}
+}
+
+func TestNearestReadsOnlyTheStartOfALongName(t *testing.T) {
+	names := []string{"SIZE", "TIMEOUT"}
+	assert.Equal(t, "TIMEOUT", Nearest("SZ_TIMEOUT", names))
+	assert.Equal(t, "SIZE", Nearest("SIZE"+strings.Repeat("_", 100_000)+"TIMEOUT", names))
+}
+
+// Computing a distance allocates, so the allocations show how many were computed.
+func TestClosestSkipsNamesOfAnotherLength(t *testing.T) {
+	given := strings.Repeat("x", 1000)
+	assert.Zero(t, testing.AllocsPerRun(1, func() { Closest(given, []string{"data-dir", "config-file"}) }))
 }
