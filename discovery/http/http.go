@@ -199,7 +199,7 @@ func (p *provider) get(ctx context.Context, before []byte) ([]byte, error) {
 }
 
 func (p *provider) token() (string, error) {
-	b, err := smallfile.Read(p.options.token)
+	b, err := smallfile.ReadText(p.options.token)
 	if err != nil {
 		return "", p.error(discovery.Config, "%s: %v", optToken, err)
 	}
@@ -213,7 +213,7 @@ func (p *provider) token() (string, error) {
 func (p *provider) client() (*http.Client, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if path := p.options.ca; path != "" {
-		pem, err := smallfile.Read(path)
+		pem, err := smallfile.ReadText(path)
 		if err != nil {
 			return nil, p.error(discovery.Config, "%s: %v", optCA, err)
 		}

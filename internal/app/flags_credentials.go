@@ -48,7 +48,7 @@ func readPassword(ctx context.Context, path string) (string, error) {
 	if err != nil {
 		return "", exit.UsageWithHints("cannot read the password file: "+err.Error(), hint)
 	}
-	password := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n")
+	password := strings.TrimRight(string(smallfile.DecodeText(data)), "\r\n")
 	switch {
 	case password == "":
 		return "", exit.UsageWithHints("the password file "+path+" is empty", hint)

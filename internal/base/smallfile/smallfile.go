@@ -11,6 +11,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Limit is the size in bytes of the largest file that Read accepts.
@@ -57,13 +60,28 @@ func ReadWithin(ctx context.Context, path string, limit int64) ([]byte, error) {
 	}
 }
 
-// ReadKeyPair is tls.LoadX509KeyPair for files of at most Limit bytes.
+// DecodeText removes a byte order mark, and converts UTF-16 with such a mark to UTF-8. Editors and
+// shells on Windows save text in both forms. Other data is unchanged.
+//
+// Do not use it to check a file for etcd or systemd, which cannot read these forms.
+func DecodeText(data []byte) []byte {
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // Invalid UTF-16 is replaced, and is no error.
+	return text
+}
+
+// ReadText is Read followed by DecodeText.
+func ReadText(path string) ([]byte, error) {
+	data, err := Read(path)
+	return DecodeText(data), err
+}
+
+// ReadKeyPair is tls.LoadX509KeyPair for files that ReadText accepts.
 func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := Read(certFile)
+	cert, err := ReadText(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := Read(keyFile)
+	key, err := ReadText(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

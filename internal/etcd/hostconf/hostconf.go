@@ -122,9 +122,9 @@ func formOf(path string, data []byte) Form {
 	return usualForm(path)
 }
 
-// plainLines removes a byte order mark, and makes every line end in a line feed.
+// plainLines decodes the text, and makes every line end in a line feed.
 func plainLines(data []byte) []byte {
-	return bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r"), []byte("\n"))
+	return bytes.ReplaceAll(smallfile.DecodeText(data), []byte("\r"), []byte("\n"))
 }
 
 func onlyComments(data []byte) bool {

@@ -5,9 +5,6 @@ import (
 	"strings"
 	"unicode"
 
-	textunicode "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
 )
 
@@ -23,13 +20,10 @@ type word struct {
 	line int
 }
 
-// readWords reads a file with keys, in UTF-8 or, as PowerShell writes it, in UTF-16.
+// readWords reads a file with keys.
 func readWords(ctx context.Context, path string) ([]word, error) {
 	data, err := smallfile.ReadWithin(ctx, path, keyFileLimit)
-	if err == nil {
-		data, _, err = transform.Bytes(textunicode.BOMOverride(transform.Nop), data)
-	}
-	return splitWords(string(data)), err
+	return splitWords(string(smallfile.DecodeText(data))), err
 }
 
 // splitWords drops the comments, and splits the rest at characters that no key contains.

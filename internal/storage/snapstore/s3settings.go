@@ -144,7 +144,7 @@ func readCABundle(path setting) (*x509.CertPool, error) {
 	if !path.isSet() {
 		return nil, nil
 	}
-	pem, err := smallfile.Read(path.value)
+	pem, err := smallfile.ReadText(path.value)
 	if err != nil {
 		return nil, badSettings("cannot read "+path.origin, err)
 	}
@@ -152,7 +152,7 @@ func readCABundle(path setting) (*x509.CertPool, error) {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if !roots.AppendCertsFromPEM([]byte(strings.TrimPrefix(string(pem), "\ufeff"))) {
+	if !roots.AppendCertsFromPEM(pem) {
 		return nil, badSettings(path.value+" contains no PEM certificate ("+path.origin+")", nil)
 	}
 	return roots, nil
