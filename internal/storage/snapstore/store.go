@@ -11,6 +11,10 @@ import (
 	"time"
 )
 
+// UnknownSize is the size from Stat for an object that the server sends without a Content-Length, as Google
+// does for one with Content-Encoding: gzip.
+const UnknownSize = -1
+
 // Entry is a file in a location.
 type Entry struct {
 	Name     string // without the location
