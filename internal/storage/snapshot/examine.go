@@ -37,12 +37,12 @@ type candidate struct {
 }
 
 // examine reads the revision of a file that another tool wrote. It returns nil for a file that is no
-// snapshot, and an error only if the location fails. onData is called whenever data arrives.
-func (l *Listing) examine(ctx context.Context, file snapstore.Entry, onData func()) (*candidate, error) {
+// snapshot, and an error only if the location fails or the unpacking is stopped.
+func (l *Listing) examine(ctx context.Context, file snapstore.Entry, pass comparison) (*candidate, error) {
 	if strings.HasSuffix(file.Name, ".part") || l.isCopy(file) { // etcdctl has not finished a .part file
 		return nil, nil
 	}
-	pages := &pageReader{ctx: ctx, listing: l, file: file, onData: onData}
+	pages := &pageReader{ctx: ctx, listing: l, file: file, comparison: pass}
 	defer pages.close()
 	head := make([]byte, headSize)
 	n, _ := pages.ReadAt(head, 0)

@@ -41,11 +41,14 @@ func (l *Listing) Highest(ctx context.Context) (Highest, error) {
 	if l.single {
 		return highest, nil
 	}
-	others, _, err := l.examineOthers(ctx, func() {})
+	others, _, err := l.examineOthers(ctx, comparison{unpacking: ctx, onData: func() {}})
+	if err != nil {
+		return highest, err
+	}
 	for _, c := range others {
 		if c.problem == nil {
 			highest = highest.Max(Highest{Path: l.Path(c.file.Name), Revision: c.revision})
 		}
 	}
-	return highest, err
+	return highest, nil
 }

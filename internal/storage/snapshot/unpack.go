@@ -59,7 +59,8 @@ func packingOf(head []byte) packing {
 }
 
 // unpack returns the snapshot in raw, and its size or -1. An unpacked *snapstore.File is returned as it is,
-// so that it can be cloned. unpack takes over raw, and closes it after an error.
+// so that it can be cloned. unpack takes over raw, and closes it after an error. Unpacking fails once ctx
+// has ended, but reading a plain file does not.
 func unpack(ctx context.Context, name string, raw io.ReadCloser, size int64, id *encryption.Identity) (io.ReadCloser, int64, error) {
 	if f, isFile := raw.(*snapstore.File); isFile {
 		head := make([]byte, packingHeadSize)
@@ -67,18 +68,24 @@ func unpack(ctx context.Context, name string, raw io.ReadCloser, size int64, id 
 			return f, size, nil
 		}
 	}
-	src := &packedSource{raw: raw, sum: sha256.New()}
+	src := &packedSource{ctx: context.WithoutCancel(ctx), raw: raw, sum: sha256.New()}
 	in := bufio.NewReaderSize(src, bufferSize)
 	head, _ := in.Peek(packingHeadSize) // src repeats its error
-	u := &unpacker{name: name, packing: packingOf(head), src: src, in: in}
-	var err error
-	switch u.packing {
-	case unpacked:
+	if packingOf(head) == unpacked {
 		src.sum = nil
 		return struct {
 			io.Reader
 			io.Closer
 		}{in, raw}, size, nil
+	}
+	if ctx.Err() != nil {
+		_ = raw.Close() // it was only read
+		return nil, 0, context.Cause(ctx)
+	}
+	src.ctx = ctx
+	u := &unpacker{name: name, packing: packingOf(head), src: src, in: in}
+	var err error
+	switch u.packing { //nolint:exhaustive // a plain file was returned above
 	case packedGzip:
 		u.out, err = gzip.NewReader(in)
 	case packedZstd:
@@ -121,12 +128,16 @@ func (d decrypted) FileSum() string { return d.file.FileSum() }
 
 // packedSource hashes a packed file, and keeps its error, which is not a fault of the content.
 type packedSource struct {
+	ctx context.Context // of one stream; io.Reader has no other way to pass it
 	raw io.ReadCloser
 	sum hash.Hash // nil if it is not needed
 	err error
 }
 
 func (s *packedSource) Read(p []byte) (n int, err error) {
+	if s.err == nil {
+		s.err = context.Cause(s.ctx) // A decoder may read much without returning any content.
+	}
 	if s.err == nil {
 		n, s.err = s.raw.Read(p)
 	}
@@ -146,6 +157,9 @@ type unpacker struct {
 }
 
 func (u *unpacker) Read(p []byte) (int, error) {
+	if err := context.Cause(u.src.ctx); err != nil { // A few packed bytes may have gigabytes of content.
+		return 0, err
+	}
 	n, err := u.out.Read(p)
 	if errors.Is(err, io.EOF) {
 		if _, err = io.Copy(io.Discard, u.in); err == nil { // FileSum covers the whole file
