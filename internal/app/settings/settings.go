@@ -103,6 +103,8 @@ type Resolved struct {
 	MissedRestoreErr error
 	// UnknownVariables are the variables of this program that no command reads.
 	UnknownVariables []UnknownVariable
+	// TooManyVariablesErr replaces UnknownVariables if they exceed their limit.
+	TooManyVariablesErr error
 
 	typed []string
 	flags []Flag
@@ -147,7 +149,7 @@ func resolveWith(ctx context.Context, in Input, host *files) (Resolved, error) {
 	if in.Dir != "" && r.hasFlag(restoreFlag) {
 		r.MissedRestoreErr = r.missedRestore(ctx)
 	}
-	r.UnknownVariables = r.unknownVariables()
+	r.UnknownVariables, r.TooManyVariablesErr = r.unknownVariables()
 	return r.Resolved, nil
 }
 

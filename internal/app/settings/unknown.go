@@ -2,6 +2,7 @@ package settings
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,12 +13,17 @@ import (
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 )
 
+// maxUnknownVariables limits the searches for similar names.
+const maxUnknownVariables = 1000
+
+var generatedName = regexp.MustCompile(
+	`_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_(ARG\d+|TOOLS(_DIR)?)$`)
+
 // generatedVariable reports whether Kubernetes sets this variable for a Service whose name begins
 // with etcdinit, a printed command uses it in place of a secret argument, or it tells the tests where
 // etcd is.
 func generatedVariable(name, value string) bool {
-	const names = `_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$|^ETCDINIT_(ARG\d+|TOOLS(_DIR)?)$`
-	return regexp.MustCompile(names).MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
+	return generatedName.MatchString(name) || (strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://"))
 }
 
 // UnknownVariable is an ETCDINIT_* variable that no command reads.
@@ -33,23 +39,32 @@ func (v UnknownVariable) Warning() exit.Message {
 	return exit.Message{Msg: "unknown variable " + v.Name + " is ignored", Hints: []string{v.hint}}
 }
 
-// unknownVariables returns the variables of this program that no command reads.
-func (r *resolver) unknownVariables() (unknown []UnknownVariable) {
+// unknownVariables returns the variables of this program that no command reads, unless there are too many.
+func (r *resolver) unknownVariables() ([]UnknownVariable, error) {
 	known := r.in.KnownVariables
+	var unknown []UnknownVariable
 	for _, kv := range r.Environ {
 		name, value, _ := strings.Cut(kv, "=")
 		given, ours := strings.CutPrefix(name, Prefix)
-		if !ours || value == "" || slices.Contains(known, given) || generatedVariable(name, value) {
-			continue
+		if ours && value != "" && !slices.Contains(known, given) && !generatedVariable(name, value) {
+			unknown = append(unknown, UnknownVariable{Name: name})
 		}
-		v := UnknownVariable{Name: name, Suggestion: r.suggestedVariable(given)}
+	}
+	if len(unknown) > maxUnknownVariables {
+		return nil, exit.UsageWithHints(
+			fmt.Sprintf("%d unknown %s variables are set: the limit is %d", len(unknown), Prefix, maxUnknownVariables),
+			fmt.Sprintf("remove those that etcdinit does not read, such as %.100s", unknown[0].Name))
+	}
+	for i := range unknown {
+		v := &unknown[i]
+		given := strings.TrimPrefix(v.Name, Prefix)
+		v.Suggestion = r.suggestedVariable(given)
 		v.hint = "the nearest name is " + cmp.Or(v.Suggestion, Prefix+suggest.Nearest(given, known))
 		if flag := flagname.FromVariable(given); r.acceptsFlag(flag) {
 			v.hint = "give the flag --" + flag + " instead"
 		}
-		unknown = append(unknown, v)
 	}
-	return unknown
+	return unknown, nil
 }
 
 // acceptsFlag is hasFlag, but includes etcd's flags that the command only passes on.

@@ -16,6 +16,9 @@ const (
 	lineEnds = "\r\n"
 )
 
+// maxLines limits the number of variables and warnings.
+const maxLines = 10000
+
 // File is the content of an environment file.
 type File struct {
 	// Variables has the last value of each name.
@@ -26,12 +29,15 @@ type File struct {
 }
 
 // Parse reads a file's content. Like systemd, it skips a line that is no assignment, and refuses a
-// file that is not UTF-8 text.
+// file that is not UTF-8 text. It also refuses a file with too many lines.
 func Parse(data []byte) (File, error) {
 	f := File{Variables: make(map[string]string)}
 	text, marked := strings.CutPrefix(string(data), "\ufeff")
 	if strings.Contains(text, "\x00") {
 		return f, errors.New("it is not UTF-8 text")
+	}
+	if max(strings.Count(text, "\n"), strings.Count(text, "\r")) > maxLines {
+		return f, fmt.Errorf("it is too long: the limit is %d lines", maxLines)
 	}
 	if marked && !strings.ContainsAny(text[:min(len(text), 1)], "#;"+lineEnds) {
 		f.Warnings = append(f.Warnings, "line 1 begins with a byte order mark, so systemd ignores that line")

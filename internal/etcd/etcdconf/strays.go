@@ -86,10 +86,15 @@ func (d *document) stray(known map[string]key, path string) strayKey {
 // whose loss is misleading.
 func (d *document) keyInUnknownSection(known map[string]key, section string) strayKey {
 	var first strayKey
-	for _, path := range sortedKeys(d.raw) {
-		if !strings.HasPrefix(path, section+".") || empty(d.raw[path]) {
-			continue
+	var paths []string
+	prefix := section + "."
+	for path, raw := range d.raw {
+		if strings.HasPrefix(path, prefix) && !empty(raw) {
+			paths = append(paths, path)
 		}
+	}
+	slices.Sort(paths)
+	for _, path := range paths {
 		name := leaf(path)
 		var found strayKey
 		switch _, top := known[name]; {

@@ -40,6 +40,7 @@ func TestCheckEnvFileReplaceable(t *testing.T) {
 		"a shell's file":            {"\ufeffexport " + secret, exit.Config},
 		"Latin-1":                   {"PASSWORD=hunter2\xe4\n", exit.Config},
 		"UTF-16":                    {"\xff\xfeA\x00=\x001\x00", exit.Config},
+		"too long to check":         {strings.Repeat("\n", 10001) + secret, exit.Config},
 		"too large to check":        {strings.Repeat("\n", smallfile.Limit) + secret, exit.Config},
 	} {
 		t.Run(name, func(t *testing.T) {
