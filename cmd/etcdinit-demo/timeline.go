@@ -44,7 +44,7 @@ func bar(s span, start time.Time, total time.Duration) string {
 	return strings.Repeat(" ", from) + strings.Repeat("█", to-from) + strings.Repeat(" ", width-to)
 }
 
-// stepLabel describes a span to a newcomer. The report keeps its released names.
+// stepLabel describes a span to a newcomer. Programs read the report, so it has the stable names.
 func stepLabel(step string) string {
 	switch step {
 	case "rendezvous":
