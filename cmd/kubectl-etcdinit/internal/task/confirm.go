@@ -3,10 +3,13 @@ package task
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 )
+
+const claimsPrompt = "Type the names of the PVCs to delete"
 
 // ErrNotConfirmed means that the user has not agreed.
 var ErrNotConfirmed = errors.New("not confirmed")
@@ -17,7 +20,7 @@ type Question struct {
 	Loss   string
 	// Warnings are full sentences.
 	Warnings []string
-	// Name, if set, must be typed instead of yes, even with --yes. Noun says what it names.
+	// Name, if set, must be typed instead of yes, even with --yes. Noun says what it names. Several PVCs are separated by spaces.
 	Name, Noun string
 }
 
@@ -32,6 +35,28 @@ func (r *Runner) CheckCanConfirm() error {
 
 // Confirm returns ErrNotConfirmed unless the user agrees.
 func (r *Runner) Confirm(ctx context.Context, q Question) error {
+	if err := r.show(q); err != nil {
+		return err
+	}
+	prompt, expected := "Type the name of the "+q.Noun+" to continue", sortedWords(q.Name)
+	switch {
+	case len(expected) > 1:
+		prompt = claimsPrompt
+	case len(expected) == 1:
+	case r.yes:
+		return nil
+	default:
+		prompt, expected = "Type yes to continue", []string{"yes"}
+	}
+	answer, err := r.askWords(ctx, prompt)
+	if err == nil && !slices.Equal(answer, expected) {
+		return ErrNotConfirmed
+	}
+	return err
+}
+
+// show prints a question without its prompt. It fails if nobody could answer.
+func (r *Runner) show(q Question) error {
 	if err := r.CheckCanConfirm(); err != nil {
 		return err
 	}
@@ -40,18 +65,15 @@ func (r *Runner) Confirm(ctx context.Context, q Question) error {
 	for _, warning := range q.Warnings {
 		r.user.Warn("%s\n", strings.TrimSpace(warning))
 	}
-	prompt, expected := "Type yes to continue", "yes"
-	if q.Name != "" {
-		prompt, expected = "Type the name of the "+q.Noun+" to continue", q.Name
-	} else if r.yes {
-		return nil
-	}
-	answer, err := r.user.Ask(ctx, prompt)
-	if err != nil {
-		return err
-	}
-	if answer != expected {
-		return ErrNotConfirmed
-	}
 	return nil
+}
+
+func (r *Runner) askWords(ctx context.Context, prompt string) ([]string, error) {
+	answer, err := r.user.Ask(ctx, prompt)
+	return sortedWords(answer), err
+}
+
+// sortedWords splits a list at spaces and commas.
+func sortedWords(list string) []string {
+	return slices.Sorted(slices.Values(strings.Fields(strings.ReplaceAll(list, ",", " "))))
 }

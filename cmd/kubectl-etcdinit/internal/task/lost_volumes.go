@@ -7,9 +7,12 @@ import (
 	"strings"
 	"time"
 
+	core "k8s.io/api/core/v1"
+
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
@@ -58,6 +61,7 @@ func (r *Runner) checkVolumeSeemsLost(ctx context.Context, pod string) error {
 	if err != nil {
 		return err
 	}
+	claims = lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return r.mayHoldData(pod, claim) })
 	if location := inspect.LocateVolumes(ctx, r.cluster, claims); !location.MayBeLost {
 		return errors.New(strings.TrimSuffix(location.Text, "."))
 	}

@@ -1,0 +1,68 @@
+package task
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
+)
+
+// InspectClaims returns the PVCs that the pod may have to lose to become empty, and what the member's data is like.
+// A PVC that is known to hold other files is among them only if it may tie the pod to a lost node.
+func (r *Runner) InspectClaims(ctx context.Context, pod string) ([]*core.PersistentVolumeClaim, output.Disk, error) {
+	claims, err := r.cluster.ClaimsOf(ctx, pod)
+	if err != nil {
+		return nil, output.Disk{}, err
+	}
+	disks, err := r.InspectAll(ctx, []*core.Pod{r.cluster.Pod(pod)})
+	state := r.cluster.StateOf(ctx, r.cluster.Pod(pod))
+	lacksNode := state == podstate.Unschedulable || state == podstate.Unreachable
+	return lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool {
+		return r.mayHoldData(pod, claim) || lacksNode && inspect.LocateVolumes(ctx, r.cluster, []*core.PersistentVolumeClaim{claim}).MayBeLost
+	}), disks[0], err
+}
+
+// holdsData reports whether the pod's PVC is known to hold the member's database or WAL.
+func (r *Runner) holdsData(pod string, claim *core.PersistentVolumeClaim) bool {
+	return slices.Contains(r.cluster.Starter.DataVolumes(r.cluster.Set), strings.TrimSuffix(claim.Name, "-"+pod))
+}
+
+func (r *Runner) mayHoldData(pod string, claim *core.PersistentVolumeClaim) bool {
+	return r.cluster.Starter.DataVolumes(r.cluster.Set) == nil || r.holdsData(pod, claim)
+}
+
+// ConfirmDeletion asks q, which is about the deletion of the pod's PVCs, and returns those that may be deleted. If any of them
+// may hold other files than the member's data, the user chooses by typing their names, even with --yes.
+func (r *Runner) ConfirmDeletion(
+	ctx context.Context, q Question, pod string, claims []*core.PersistentVolumeClaim,
+) ([]*core.PersistentVolumeClaim, error) {
+	others := lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return !r.holdsData(pod, claim) })
+	if len(others) == 0 {
+		return claims, r.Confirm(ctx, q)
+	}
+	warning := "The pod's spec does not show which of these PVCs hold etcd's data directory and WAL."
+	if !r.mayHoldData(pod, others[0]) {
+		warning = "The PVC " + strings.Join(kube.ClaimNames(others), ", ") + " holds none of etcd's data, but may tie " + pod + " to a lost node."
+	}
+	q.Loss = "all files in the PVCs that you name; the other members have no copy of files such as snapshots"
+	q.Warnings = append(q.Warnings, warning+" To keep a PVC, leave out its name.")
+	if err := r.show(q); err != nil {
+		return nil, err
+	}
+	names, err := r.askWords(ctx, claimsPrompt)
+	if err != nil {
+		return nil, err
+	}
+	chosen := lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return slices.Contains(names, claim.Name) })
+	if len(chosen) == 0 || len(chosen) != len(names) {
+		return nil, ErrNotConfirmed
+	}
+	return chosen, nil
+}
