@@ -22,7 +22,12 @@ type Location struct {
 // LocateVolumes describes the first of the PVCs that cannot be reached, or else the last one.
 func LocateVolumes(ctx context.Context, c *kube.Cluster, claims []*core.PersistentVolumeClaim) Location {
 	location := Location{Text: "It has no volume yet. If that lasts, add a node or a PersistentVolume that it can use."}
-	for _, claim := range lists.Filter(claims, kube.IsBound) {
+	for _, claim := range lists.Filter(claims, kube.IsPlaced) {
+		if !kube.IsBound(claim) {
+			location.Text = "The PVC " + claim.Name + " has no volume yet, and is tied to the node " + console.OneLine(kube.SelectedNode(claim)) +
+				". If no volume can be created there, cordon that node, and replace the member."
+			continue
+		}
 		place, err := c.PlacementOf(ctx, claim)
 		switch {
 		case apierrors.IsForbidden(err):
