@@ -13,14 +13,11 @@ import (
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
-const (
-	// jobStartLimit is how long a job's pod may take to start.
-	jobStartLimit = 5 * time.Minute
-	// quotaPatience is how long a job may wait for room in a ResourceQuota, which still counts the previous job for a moment.
-	quotaPatience = 30 * time.Second
-)
+// quotaPatience is how long a job may wait for room in a ResourceQuota, which still counts the previous job for a moment.
+const quotaPatience = 30 * time.Second
 
 // CronJobs returns all CronJobs in the namespace.
 func (c *Cluster) CronJobs(ctx context.Context) ([]batch.CronJob, error) {
@@ -52,7 +49,8 @@ func (c *Cluster) RunJob(ctx context.Context, j *podspec.Job, args ...string) (o
 	if err != nil {
 		return output.Log{}, fmt.Errorf("cannot create a pod of the CronJob %s: %w", j.CronJob.Name, err)
 	}
-	o, err := c.awaitExit(ctx, created, container.Name, time.Now().Add(jobStartLimit), false /* awaitsEtcd */)
+	// The backups may be on a network disk too.
+	o, err := c.awaitExit(ctx, created, container.Name, time.Now().Add(podstate.DetachTime), false /* awaitsEtcd */)
 	j.LastNode = o.Node
 	if deleteErr := c.podClient().Delete(context.WithoutCancel(ctx), created.Name, meta.DeleteOptions{}); deleteErr != nil {
 		c.User.Warn("cannot delete the pod %s: %v", created.Name, deleteErr)

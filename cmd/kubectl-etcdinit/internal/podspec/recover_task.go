@@ -3,6 +3,7 @@ package podspec
 import (
 	"slices"
 	"strings"
+	"time"
 
 	core "k8s.io/api/core/v1"
 )
@@ -11,6 +12,8 @@ import (
 const (
 	// rescueTimeout is how long a member waits for the others. After that, it starts as if there were no task.
 	rescueTimeout = "3m"
+	// RescueRenewal is when a waiting member must restart if rescueTimeout is not to end its wait.
+	RescueRenewal = 2 * time.Minute
 	CopyContainer = taskPrefix + "copy"
 	// InspectContainer shows where the member's data came from. Unlike rescue, it still does so after the pod has restarted.
 	InspectContainer = taskPrefix + "inspect"

@@ -3,6 +3,7 @@ package podstate
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	core "k8s.io/api/core/v1"
 
@@ -46,6 +47,14 @@ func ContainerStatus(p *core.Pod, container string) core.ContainerStatus {
 // IsRunning reports whether the container was running when the kubelet last reported.
 func IsRunning(p *core.Pod, container string) bool {
 	return ContainerStatus(p, container).State.Running != nil
+}
+
+// RunTime returns how long the container has been running, or 0.
+func RunTime(p *core.Pod, container string) time.Duration {
+	if running := ContainerStatus(p, container).State.Running; running != nil {
+		return time.Since(running.StartedAt.Time)
+	}
+	return 0
 }
 
 // LastRun returns how a container's latest run has ended, or nil if it is running or has not started.

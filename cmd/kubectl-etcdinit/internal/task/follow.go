@@ -1,7 +1,9 @@
 package task
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
@@ -34,6 +36,7 @@ func (r *Runner) Follow(ctx context.Context, s Stage) error {
 		if !r.cluster.IsTemplateObserved() {
 			return false, nil
 		}
+		r.extendRescue(s, stale)
 		unfinished, err := r.advance(ctx, s, stale, done)
 		if err != nil || len(unfinished) == 0 {
 			return true, err
@@ -68,6 +71,24 @@ func (r *Runner) stalePods(s Stage) map[types.UID]bool {
 		stale[p.UID] = podstate.Failure(p) != 0 || s.MustRepeat != nil && s.MustRepeat(p)
 	}
 	return stale
+}
+
+// extendRescue marks the pods as stale whose recovery is about to time out while a network disk may still be moving.
+// etcd does not run in these pods, so their restart stops nothing.
+func (r *Runner) extendRescue(s Stage, stale map[types.UID]bool) {
+	now, isMoving := time.Now(), false
+	for _, p := range r.cluster.Pods {
+		if podstate.AwaitsVolumes(p, now) {
+			history := r.historyOf(p.Name)
+			history.awaitedSince = cmp.Or(history.awaitedSince, now)
+			isMoving = isMoving || now.Sub(history.awaitedSince) < podstate.DetachTime
+		}
+	}
+	for _, earlier := range s.Pods {
+		if p := r.cluster.Pod(earlier.Name); isMoving && podstate.RunTime(p, podspec.RecoverContainer) > podspec.RescueRenewal {
+			stale[p.UID] = true
+		}
+	}
 }
 
 // advance restarts the pods that must run the task, and returns those that have not completed the stage. It updates stale and done.
