@@ -203,7 +203,8 @@ func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspe
 	if err := c.prepareForRestore(ctx, f, b); err != nil {
 		return podspec.Task{}, err
 	}
-	if t.OldCluster != "" && t.RequestedAt != f.unfinished.RequestedAt { // The request's hour begins after the answer.
+	// The request's hour begins after the answer. Its time also marks the copy of the current data as discarded.
+	if t.OldCluster != "" && (t.RequestedAt != f.unfinished.RequestedAt || f.hasQuorum) {
 		t.RequestedAt = time.Now().UTC().Format(time.RFC3339)
 	}
 	return t, c.cluster.ReplaceTask(ctx, f.unfinished, c.cluster.Starter.RestoreAdditions(t, b, c.cluster.Set.Spec.Template.Spec.Volumes))
