@@ -160,7 +160,7 @@ func (c *command) reportRecentRestore(ctx context.Context, snapshot output.Snaps
 
 // requestRestore checks the volumes, asks the user, and puts the task into the StatefulSet.
 func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspec.BackupJob) (podspec.Task, error) {
-	err := c.cluster.Refresh(ctx)
+	err := c.runner.AwaitProbes(ctx)
 	if err == nil {
 		f.disks, err = c.runner.InspectAll(ctx, c.cluster.Pods)
 	}
@@ -220,7 +220,7 @@ func (c *command) checkNotRestored(ctx context.Context, unfinished podspec.Task)
 
 // prepareForRestore checks what has changed during the question, and saves the current data of a cluster that is serving.
 func (c *command) prepareForRestore(ctx context.Context, f *restoreFacts, b *podspec.BackupJob) error {
-	if err := c.cluster.Refresh(ctx); err != nil {
+	if err := c.runner.AwaitProbes(ctx); err != nil {
 		return err
 	}
 	if err := c.checkNotRestored(ctx, f.unfinished); err != nil {

@@ -29,7 +29,7 @@ func RunCancel(ctx context.Context, c *kube.Cluster, yes bool) error {
 
 // Cancel removes a task, and restarts the pods that wait with it. It fails if the StatefulSet has another task by now.
 func (r *Runner) Cancel(ctx context.Context, unfinished podspec.Task) error {
-	if err := r.cluster.Refresh(ctx); err != nil {
+	if err := r.AwaitProbes(ctx); err != nil {
 		return err
 	}
 	if r.cluster.Task() != unfinished {

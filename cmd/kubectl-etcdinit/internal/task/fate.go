@@ -152,7 +152,7 @@ func fateOfDisk(t podspec.Task, d output.Disk) dataFate {
 
 // fateOfRunningCluster asks for the cluster's ID. The members have just restarted, so a DNS cache can delay the answer.
 func (r *Runner) fateOfRunningCluster(ctx context.Context, t podspec.Task) dataFate {
-	deadline := time.Now().Add(inspect.QuorumPatience)
+	deadline := time.Now().Add(inspect.QuorumPatience + podstate.ReadinessDelay(&core.Pod{Spec: r.cluster.Set.Spec.Template.Spec}))
 	var id string
 	_ = r.cluster.Poll(ctx, func() (bool, error) { // After an error, id remains empty.
 		if ready := lists.Filter(r.cluster.Pods, podstate.IsReady); len(ready) > 0 {

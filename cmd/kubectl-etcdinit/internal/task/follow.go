@@ -53,7 +53,7 @@ func (r *Runner) Follow(ctx context.Context, s Stage) error {
 		}
 		hasAsked, err := r.offerLostVolumes(ctx)
 		if hasAsked && err == nil { // The other pods' time limit may have passed during the question.
-			err = r.cluster.Refresh(ctx)
+			err = r.AwaitProbes(ctx)
 			if !r.cluster.MostPodsReady() {
 				stale = r.stalePods(s)
 			}
