@@ -47,26 +47,32 @@ func (r *Runner) Cancel(ctx context.Context, unfinished podspec.Task) error {
 		disks, err = r.ConfirmTerminatingClaims(ctx, disks)
 	}
 	if err == nil {
+		err = r.confirmRollout(ctx, disks)
+	}
+	if err == nil {
 		err = r.guardEmptyVolumes(ctx, disks)
 	}
 	if err != nil {
 		return err
 	}
 	check := r.beginFateCheck(ctx, unfinished, disks)
-	if err := r.cluster.Poll(ctx, func() (bool, error) { return !r.cluster.AllPodsReady() || r.isMinReadyOver(), nil }); err != nil {
+	if err := r.cluster.Poll(ctx, func() (bool, error) { return !r.cluster.MostPodsReady() || r.isMinReadyOver(), nil }); err != nil {
 		return err
 	}
-	if err := r.cluster.ReplaceTask(ctx, unfinished, podspec.Additions{}); err != nil {
+	if err := r.removeTask(ctx, unfinished); err != nil {
 		return err
 	}
-	r.user.Say("The StatefulSet is as it was.")
-	r.warnOfRolloutUndo()
 	if err := r.restartInOrder(ctx, disks); err != nil {
 		r.reportFate(check, check.fateSoFar()) // Pods that still have the task can complete it.
 		return console.WithHints(err.Error(),
 			"members may stay down, or may still replace their data, until you run "+r.cluster.CommandLine("cancel")+" again")
 	}
 	r.reportFate(check, r.endFateCheck(ctx, check))
+	for _, d := range lists.Filter(disks, output.Disk.IsEmpty) {
+		if r.cluster.MostPodsReady() {
+			r.user.Say("%s has no data. Unless it joins by itself, %s.", d.Pod, r.RepairAdvice(d))
+		}
+	}
 	r.user.Say("To see when the pods are ready, run %s.", r.cluster.CommandLine("status"))
 	return nil
 }

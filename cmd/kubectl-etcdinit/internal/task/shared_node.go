@@ -9,9 +9,11 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 )
 
+// smallestTolerantCluster is the smallest number of members that keeps a quorum without one of them.
+const smallestTolerantCluster = 3
+
 // SharedNodeWarning returns "" unless the failure of one node would lose the quorum of a cluster that could survive it.
 func SharedNodeWarning(pods []*core.Pod, commandLine func(...string) string) string {
-	const smallestTolerantCluster = 3
 	for _, p := range slices.Backward(pods) {
 		sharing := lists.Filter(pods, func(other *core.Pod) bool { return other.Spec.NodeName == p.Spec.NodeName })
 		if p.Spec.NodeName != "" && len(pods) >= smallestTolerantCluster && len(pods)-len(sharing) <= len(pods)/2 {
