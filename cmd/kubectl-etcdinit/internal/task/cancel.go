@@ -23,24 +23,34 @@ const (
 )
 
 // RunCancel is the command cancel. It also continues a cancel that was interrupted after it had removed the task.
+// It fails unless the old data remains, because a script would then start the clients.
 func RunCancel(ctx context.Context, c *kube.Cluster, yes bool) error {
-	return NewRunner(c, yes).Cancel(ctx, c.Task())
+	dataRemains, err := NewRunner(c, yes).cancel(ctx, c.Task())
+	if err == nil && !dataRemains {
+		return console.WithHints("the old data is not known to remain", "keep the clients stopped until you have checked your keys")
+	}
+	return err
 }
 
 // Cancel removes a task, and restarts the pods that wait with it. It fails if the StatefulSet has another task by now.
 func (r *Runner) Cancel(ctx context.Context, unfinished podspec.Task) error {
+	_, err := r.cancel(ctx, unfinished)
+	return err
+}
+
+func (r *Runner) cancel(ctx context.Context, unfinished podspec.Task) (dataRemains bool, err error) {
 	if err := r.AwaitProbes(ctx); err != nil {
-		return err
+		return false, err
 	}
 	if r.cluster.Task() != unfinished {
-		return r.cluster.TaskChangedError()
+		return false, r.cluster.TaskChangedError()
 	}
 	if !unfinished.Exists() && !slices.ContainsFunc(r.cluster.Pods, podstate.NeedsCancel) {
 		r.user.Say("There is no unfinished restore or recovery.")
-		return nil
+		return true, nil
 	}
 	if err := r.cluster.CheckPermissions(ctx, kube.TaskPermissions()); err != nil {
-		return err
+		return false, err
 	}
 	disks, err := r.InspectAll(ctx, r.cluster.Pods)
 	if err == nil {
@@ -53,28 +63,28 @@ func (r *Runner) Cancel(ctx context.Context, unfinished podspec.Task) error {
 		err = r.guardEmptyVolumes(ctx, disks)
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	check := r.beginFateCheck(ctx, unfinished, disks)
 	if err := r.cluster.Poll(ctx, func() (bool, error) { return !r.cluster.MostPodsReady() || r.isMinReadyOver(), nil }); err != nil {
-		return err
+		return false, err
 	}
 	if err := r.removeTask(ctx, unfinished); err != nil {
-		return err
+		return false, err
 	}
 	if err := r.restartInOrder(ctx, disks); err != nil {
 		r.reportFate(check, check.fateSoFar()) // Pods that still have the task can complete it.
-		return console.WithHints(err.Error(),
+		return false, console.WithHints(err.Error(),
 			"members may stay down, or may still replace their data, until you run "+r.cluster.CommandLine("cancel")+" again")
 	}
-	r.reportFate(check, r.endFateCheck(ctx, check))
+	dataRemains = r.reportFate(check, r.endFateCheck(ctx, check))
 	for _, d := range lists.Filter(disks, output.Disk.IsEmpty) {
 		if r.cluster.MostPodsReady() {
 			r.user.Say("%s has no data. Unless it joins by itself, %s.", d.Pod, r.RepairAdvice(d))
 		}
 	}
 	r.user.Say("To see when the pods are ready, run %s.", r.cluster.CommandLine("status"))
-	return nil
+	return dataRemains, nil
 }
 
 // guardEmptyVolumes holds the pods that may be empty until restartInOrder releases them. Without the task, such a pod

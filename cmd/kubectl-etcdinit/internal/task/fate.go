@@ -171,7 +171,7 @@ func (r *Runner) fateOfRunningCluster(ctx context.Context, t podspec.Task) dataF
 	return fateReplaced
 }
 
-func (r *Runner) reportFate(check fateCheck, fate dataFate) {
+func (r *Runner) reportFate(check fateCheck, fate dataFate) (dataRemains bool) {
 	advice := "Before any client starts, check your keys, compare them with " + r.cluster.CommandLine("snapshot", "list") + ", and run " +
 		r.cluster.CommandLine("snapshot", "save") + "."
 	switch {
@@ -183,5 +183,7 @@ func (r *Runner) reportFate(check fateCheck, fate dataFate) {
 		r.user.Warn("Nothing was restored or recovered, and no volume is known to have the old data.")
 	default:
 		r.user.Say("The old data remains: no member has replaced it.")
+		return true
 	}
+	return false
 }
