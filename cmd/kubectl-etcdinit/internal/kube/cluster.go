@@ -45,7 +45,7 @@ type Cluster struct {
 	selection Selection
 
 	ContextName string
-	// kubeFlags select the Kubernetes cluster and the namespace, for the commands in hints.
+	// kubeFlags select the Kubernetes cluster, the namespace and the user, for the commands in hints.
 	kubeFlags []string
 
 	// Refresh replaces these three.
@@ -83,18 +83,7 @@ func Connect(ctx context.Context, flags *genericclioptions.ConfigFlags, selected
 	if override := cmp.Or(*flags.APIServer, *flags.ClusterName); override != "" {
 		c.ContextName += ", with another cluster from --server or --cluster"
 	}
-	for _, flag := range [][2]string{
-		{"-n", namespace},
-		{"--context", *flags.Context},
-		{"--cluster", *flags.ClusterName},
-		{"--server", withoutPassword(*flags.APIServer)},
-		{"--user", *flags.AuthInfoName},
-		{"--kubeconfig", *flags.KubeConfig},
-	} {
-		if name, value := flag[0], flag[1]; value != "" {
-			c.kubeFlags = append(c.kubeFlags, name, console.ShellWord(value))
-		}
-	}
+	c.kubeFlags = hintFlags(flags, namespace)
 	c.Set, err = findStatefulSet(ctx, client, namespace, selected.StatefulSet)
 	if err != nil {
 		return nil, err

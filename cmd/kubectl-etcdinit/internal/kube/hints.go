@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 )
 
@@ -27,6 +29,32 @@ func (c *Cluster) Kubectl(words ...string) string {
 		line = append(line, console.ShellWord(word))
 	}
 	return strings.Join(append(line, c.kubeFlags...), " ")
+}
+
+// hintFlags returns the flags that make a suggested command act on the same cluster as the same user. It leaves out secrets.
+func hintFlags(flags *genericclioptions.ConfigFlags, namespace string) (words []string) {
+	add := func(name string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				words = append(words, name, console.ShellWord(value))
+			}
+		}
+	}
+	add("-n", namespace)
+	add("--context", *flags.Context)
+	add("--cluster", *flags.ClusterName)
+	add("--server", withoutPassword(*flags.APIServer))
+	add("--tls-server-name", *flags.TLSServerName)
+	add("--certificate-authority", *flags.CAFile)
+	add("--user", *flags.AuthInfoName)
+	add("--client-certificate", *flags.CertFile)
+	add("--client-key", *flags.KeyFile)
+	add("--as", *flags.Impersonate)
+	add("--as-uid", *flags.ImpersonateUID)
+	add("--as-group", *flags.ImpersonateGroup...)
+	add("--as-user-extra", *flags.ImpersonateUserExtra...)
+	add("--kubeconfig", *flags.KubeConfig)
+	return words
 }
 
 // withoutPassword removes the credentials from a server's address.
