@@ -38,8 +38,7 @@ func (r retention) couldPrune(files output.Listing, snapshot output.SnapshotFile
 // PruneWarnings returns a warning if the CronJob could delete the snapshot. The plugin cannot suspend the
 // CronJob, because that would change a field that Helm or a GitOps controller owns.
 func PruneWarnings(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob, files output.Listing, file output.SnapshotFile) []string {
-	isSuspended := b.CronJob.Spec.Suspend != nil && *b.CronJob.Spec.Suspend
-	if isSuspended || !readRetention(ctx, c, b).couldPrune(files, file, time.Now()) {
+	if isSuspended(b) || !readRetention(ctx, c, b).couldPrune(files, file, time.Now()) {
 		return nil
 	}
 	return []string{"The next run of the CronJob " + b.CronJob.Name + " could prune this snapshot. To protect it, answer no, copy it to " +

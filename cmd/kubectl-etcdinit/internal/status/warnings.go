@@ -58,7 +58,7 @@ func backupWarnings(ctx context.Context, c *kube.Cluster) []string {
 	if err != nil {
 		return []string{"Cannot check the backups: " + console.FirstLine(err) + "."}
 	}
-	warnings := podspec.SnapshotOwnerWarnings(&c.Set.Spec.Template.Spec, c.Starter, b)
+	warnings := slices.Concat(backup.HealthWarnings(ctx, c, b), podspec.SnapshotOwnerWarnings(&c.Set.Spec.Template.Spec, c.Starter, b))
 	err = backup.CheckSharedClaims(ctx, c, b)
 	if refusal, isRefusal := errors.AsType[*backup.SharedClaimError](err); isRefusal {
 		return append(warnings, "restore would refuse, because "+refusal.Cause+". "+console.Capitalize(backup.SharedClaimHint)+".")
