@@ -1,8 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -58,25 +61,27 @@ func keyWarning(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) stri
 		"Mount the key in the CronJob, and set ETCDINIT_AGE_IDENTITY_FILE to its path; with the chart, set backup.encryption.existingSecret."
 }
 
-// allowEmptyWarning returns "" unless a snapshot exists, and the chart's ConfigMap still lets an empty cluster start.
+// allowEmptyWarning returns "" unless a snapshot exists, and a setting for the first boot still lets an empty cluster start.
 func allowEmptyWarning(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) string {
-	variable := podspec.FindVariable(&c.Starter.Container, podspec.VariableOf("restore-snapshot"))
-	if b.CronJob.Status.LastSuccessfulTime == nil || variable == nil || variable.ValueFrom == nil || variable.ValueFrom.ConfigMapKeyRef == nil {
+	if b.CronJob.Status.LastSuccessfulTime == nil {
 		return ""
 	}
-	configMap, err := c.ConfigMap(ctx, variable.ValueFrom.ConfigMapKeyRef.Name)
-	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) { // No procedure needs this permission, or an optional ConfigMap.
+	restore, err := readVariable(ctx, c, &c.Starter.Container, "restore-snapshot")
+	allowEmpty, otherErr := readVariable(ctx, c, &c.Starter.Container, "restore-allow-empty")
+	switch err = cmp.Or(err, otherErr); {
+	case apierrors.IsForbidden(err), errors.Is(err, errUnreadSource): // No procedure needs to read ConfigMaps or Secrets.
 		return ""
-	}
-	if err != nil {
+	case err != nil:
 		return "Cannot check whether an empty cluster could start: " + console.FirstLine(err) + "."
 	}
-	// With a backup PVC, the chart sets manual:// unless backup.allowEmpty is set.
-	restore, hasBackupClaim := configMap.Data["restore-snapshot"], configMap.Data["backup-directory"] != ""
-	if restore == "" && hasBackupClaim || restore != "" && restore != "manual://" && configMap.Data["restore-allow-empty"] == "true" {
-		return "A snapshot exists, but an empty cluster can still start if all volumes are lost. " +
-			"With the chart, set backup.allowEmpty=false and, unless you use backup.restore, etcdinit.restoreSnapshot=manual://. " +
-			"Otherwise remove restore-allow-empty from the ConfigMap " + configMap.Name + "."
+	isAllowed, _ := strconv.ParseBool(allowEmpty.value)
+	if restore.value == "" {
+		// An empty value turns the check for snapshots off. With a backup PVC, the chart sets manual:// unless backup.allowEmpty is set.
+		isAllowed = restore.isSet || restore.configMap["backup-directory"] != ""
 	}
-	return ""
+	if !isAllowed || restore.value == "manual://" {
+		return ""
+	}
+	return "A snapshot exists, but a setting for the first boot still lets an empty cluster start if all volumes are lost. " +
+		"Remove it (with the chart, set backup.allowEmpty=false), or use manual:// as the members' restore setting."
 }

@@ -61,26 +61,6 @@ func readRetention(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) (
 	return r
 }
 
-// readJobSetting returns the value of a flag of the backup job, "" if it is not set, or "unknown".
-func readJobSetting(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob, flag string) string {
-	const unknown = "unknown"
-	variable := podspec.FindVariable(b.Container(), podspec.VariableOf(flag))
-	switch value := podspec.FlagValue(b.Args, flag); {
-	case value != "", variable == nil:
-		return value
-	case variable.ValueFrom == nil:
-		return variable.Value
-	case variable.ValueFrom.ConfigMapKeyRef == nil:
-		return unknown
-	}
-	reference := variable.ValueFrom.ConfigMapKeyRef
-	configMap, err := c.ConfigMap(ctx, reference.Name)
-	if err != nil {
-		return unknown
-	}
-	return configMap.Data[reference.Key]
-}
-
 // parseDays reads a duration that may begin with a number of days, such as 7d12h. An invalid part counts as 0.
 func parseDays(text string) time.Duration {
 	daysText, rest, hasDays := strings.Cut(text, "d")
