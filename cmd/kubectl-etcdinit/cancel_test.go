@@ -43,7 +43,7 @@ func TestCancelStartsDataFirst(t *testing.T) {
 func TestRepeatCancelAfterKill(t *testing.T) {
 	t.Parallel()
 	killAtEachWrite(t, stuckRestore, "cancel", func(t *testing.T, w *world) {
-		w.succeeds("cancel")
+		w.cancels("cancel")
 		wantSurvivorFirst(t, w)
 	})
 }
@@ -81,7 +81,7 @@ func TestCancelAsksIfNoVolumeHasData(t *testing.T) {
 		w.Locked(func() { w.Set.Spec.Replicas, w.original.Replicas = new(int32(0)), new(int32(0)) })
 		assert.Contains(t, w.fails("cancel", "no"), "an empty cluster can start", "without replicas")
 		w.wantNoChange()
-		w.succeeds("cancel", "yes")
+		w.cancels("cancel", "yes")
 		w.wantOriginalSpec()
 	})
 }

@@ -314,7 +314,7 @@ func TestTemplateChangesOnlyWhenAllPodsAreAvailable(t *testing.T) {
 			w.killOnEvent(restoreOldSnapshot, "new cluster")
 			w.Change(func() {})
 			restartTwo(w)
-			w.succeeds(line)
+			assert.Contains(t, w.run(line).text, "The StatefulSet is as it was")
 			time.Sleep(time.Minute)
 			w.Locked(func() { assert.False(t, w.HasLostQuorum, line) })
 		})
@@ -353,7 +353,7 @@ func TestCancelRestartsPodsWithoutRollout(t *testing.T) {
 			w.original.UpdateStrategy.Type = "OnDelete"
 		})
 		stuckRestore(w)
-		assert.Contains(t, w.succeeds("cancel"), "To see when the pods are ready")
+		assert.Contains(t, w.cancels("cancel"), "To see when the pods are ready")
 		wantSurvivorFirst(t, w)
 	})
 }

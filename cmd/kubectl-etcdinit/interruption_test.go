@@ -110,7 +110,7 @@ func TestCancelAfterKill(t *testing.T) {
 			killAtEachWrite(t, test.setUp, test.line, func(t *testing.T, w *world) {
 				var hadTask bool
 				w.Locked(func() { hadTask = podspec.TaskOf(&w.Set.Spec.Template.Spec).Exists() })
-				text := w.succeeds("cancel --yes")
+				text := w.cancels("cancel --yes")
 				time.Sleep(time.Minute)
 				w.wantOriginalSpec()
 				assert.Empty(t, w.EventsLike("delete PVC", "bootstrap"))

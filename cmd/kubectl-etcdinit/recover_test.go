@@ -129,7 +129,7 @@ func TestCancelAfterRecoveredPodsRestarted(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
 		killAfterRecovery(w, true /* restartsPods */)
-		assert.Contains(t, w.succeeds("cancel"), "too late")
+		assert.Contains(t, w.fails("cancel"), "too late")
 	})
 }
 

@@ -251,3 +251,22 @@ func TestReplaceOnNodeThatIsDown(t *testing.T) {
 		assert.Contains(t, w.succeeds("replace etcd-2"), "etcd-2 has an empty volume")
 	})
 }
+
+func TestReplaceEndsOnlyTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	for name, setUp := range map[string]func(*world){"init": keepHealthy, "exec": useExec} {
+		for cause, isEnded := range map[string]bool{"etcd-2 is replaced after --replace-after 5m0s": true, "etcd-2 still runs elsewhere": false} {
+			t.Run(name+"/"+cause, func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					setUp(w)
+					w.Locked(func() { w.ReplacementWait = cause })
+					began := time.Now()
+					w.succeeds("replace etcd-2 --yes")
+					assert.Equal(t, isEnded, time.Since(began) < time.Minute, "by the simulated clock")
+					assert.Equal(t, isEnded, len(w.EventsLike("remove member etcd-2")) == 1)
+					w.wantHealthy(oldCluster, clusterRevision)
+				})
+			})
+		}
+	}
+}

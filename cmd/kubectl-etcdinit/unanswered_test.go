@@ -119,7 +119,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 					u.send = test.send(w)
 				}
 				r := w.runAs(u, "cancel --yes")
-				require.NoError(t, r.err)
+				w.wantCancelled(r)
 				assert.False(t, r.wasInterrupted)
 				assert.Contains(t, r.text, test.want)
 			})
@@ -202,6 +202,34 @@ func TestForgottenRestoreNamesNewerSnapshot(t *testing.T) {
 		assert.Contains(t, w.fails("restore", "no"), "answer no, and run kubectl etcdinit restore "+newest)
 		w.succeeds("restore --yes " + newest)
 		w.wantHealthy("c2", 900)
+	})
+}
+
+func TestContinuedRestoreDoesNotOfferItsOwnCopy(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		for range 2 {
+			w.killOnEvent(restoreOldSnapshot, "template: restore")
+			require.NotEmpty(t, w.EventsLike("save c1"))
+			w.Change(func() {})
+			w.Write()
+			assert.NotContains(t, w.fails("restore", "no"), "newer snapshot")
+		}
+	})
+}
+
+// The command was killed after the members had restored, so the task has remained.
+func TestLossAfterFinishedRestoreNamesOnlyNewSnapshot(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.killOnEvent(restoreOldSnapshot, "new cluster")
+		time.Sleep(time.Hour)
+		var discarded, newest string
+		w.Change(func() { discarded, newest = w.Snapshots[1].Name, w.AddSnapshot("c2", 70) })
+		loseAllVolumes(w)
+		text := w.fails("restore", "no")
+		assert.Contains(t, text, "answer no, and run kubectl etcdinit restore "+newest)
+		assert.NotContains(t, text, discarded)
 	})
 }
 
@@ -332,6 +360,9 @@ func TestHintsKeepTheirTarget(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		assert.Contains(t, w.succeeds("status --server https://me:hunter2@other:6443"), "restore -n db --server https://other:6443")
 		assert.Contains(t, w.succeeds("status --cluster fake"), "restore -n db --cluster fake")
+		const identity = " --as me --as-uid 7 --as-group a --as-group b --as-user-extra k=v"
+		line := "status --token hunter2" + identity
+		assert.Contains(t, w.succeeds(line), "restore -n db"+identity+"\n")
 		assert.Contains(t, w.fails("defrag"), "hint: add one; with the chart, set defrag.enabled=true")
 		w.Change(func() { w.CronJobs[0].Name = "hourly" })
 		assert.Contains(t, w.fails("restore other.db --cronjob hourly"), "kubectl etcdinit snapshot list --cronjob hourly -n db")

@@ -8,6 +8,36 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+func TestOnlyKnownKeysMeanLocal(t *testing.T) {
+	t.Parallel()
+	term := func(keys ...string) (term core.NodeSelectorTerm) {
+		for _, key := range keys {
+			term.MatchExpressions = append(term.MatchExpressions, core.NodeSelectorRequirement{Key: key, Operator: core.NodeSelectorOpIn})
+		}
+		return term
+	}
+	place := func(terms ...core.NodeSelectorTerm) Placement {
+		return Placement{Affinity: &core.NodeSelector{NodeSelectorTerms: terms}}
+	}
+	for _, key := range []string{core.LabelHostname, "topology.topolvm.io/node", "openebs.io/nodename", "openebs.io/nodeid"} {
+		assert.False(t, place(term(core.LabelTopologyZone, key)).IsZonal(), key)
+	}
+	for _, key := range []string{
+		"csi.hetzner.cloud/location", "disk-type.gke.io/hyperdisk-balanced", "cloud.google.com/gke-nodepool", "node.example.org/rack",
+	} {
+		assert.True(t, place(term(core.LabelTopologyZone, key)).IsZonal(), key)
+	}
+	assert.True(t, place(term(core.LabelHostname), term(core.LabelTopologyZone)).IsZonal(), "either term is enough for a node")
+
+	excluding := term(core.LabelHostname)
+	excluding.MatchExpressions[0].Operator = core.NodeSelectorOpNotIn
+	assert.True(t, place(excluding).IsZonal())
+
+	local := place(term("example.org/machine"))
+	local.isLocal = true
+	assert.False(t, local.IsZonal())
+}
+
 func TestPlacement(t *testing.T) {
 	t.Parallel()
 	node := func(name string, ready core.ConditionStatus) *core.Node {

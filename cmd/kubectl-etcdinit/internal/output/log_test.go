@@ -68,3 +68,16 @@ func TestProgressLines(t *testing.T) {
 	}
 	assert.Equal(t, "in progress", Parse("etcdinit: interrupted (terminated) while waiting\n").LastMessage())
 }
+
+func TestIsWaitingFor(t *testing.T) {
+	t.Parallel()
+	asJSON := func(cause string) string { return `{"msg":"waiting: a join","seen":"` + cause + `"}` + "\n" }
+	asText := func(cause string) string {
+		return "2027-01-04T00:00:00Z\tinfo\twaiting: a join\t{\"seen\": \"" + cause + "\"}\n"
+	}
+	for _, wait := range []func(string) string{asJSON, asText} {
+		assert.True(t, Parse(wait("a leader")+wait("the grace period")).IsWaitingFor("grace"))
+		assert.False(t, Parse(wait("the grace period")+wait("a leader")).IsWaitingFor("grace"))
+	}
+	assert.False(t, Parse("grace\n").IsWaitingFor("grace"))
+}

@@ -91,6 +91,10 @@ func (w *Cluster) serve(request *http.Request, path []string, body []byte) (code
 		return http.StatusOK, &apps.ControllerRevisionList{Items: w.history}
 	case "GET cronjobs":
 		return http.StatusOK, &batch.CronJobList{Items: w.CronJobs}
+	case "GET configmaps":
+		if i := slices.IndexFunc(w.ConfigMaps, func(c core.ConfigMap) bool { return c.Name == name }); i >= 0 {
+			return http.StatusOK, &w.ConfigMaps[i]
+		}
 	case "GET persistentvolumeclaims", "DELETE persistentvolumeclaims":
 		return w.serveClaim(request.Method, name, body)
 	case "POST pods":

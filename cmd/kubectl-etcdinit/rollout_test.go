@@ -1,0 +1,173 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+)
+
+// inEachRollout runs a test with the rollout order of Kubernetes 1.34, and with that of 1.37.
+func inEachRollout(t *testing.T, members int32, test func(*testing.T, *world)) {
+	t.Helper()
+	for version, isOld := range map[string]bool{"1.34": true, "1.37": false} {
+		t.Run(version, func(t *testing.T) {
+			inWorldOf(t, members, func(t *testing.T, w *world) {
+				w.Locked(func() { w.HasOldRollout = isOld })
+				test(t, w)
+			})
+		})
+	}
+}
+
+// delayReadiness gives the pods the chart's default delay.
+func (w *world) delayReadiness() {
+	w.Change(func() {
+		w.Set.Spec.MinReadySeconds = 0
+		w.Set.Spec.Template.Spec.Containers[0].ReadinessProbe = &core.Probe{InitialDelaySeconds: 30}
+		w.original = *w.Set.Spec.DeepCopy()
+	})
+	w.wantNoOutage()
+}
+
+// wantNoOutage checks that the cluster serves throughout the rollout that has just begun.
+func (w *world) wantNoOutage() {
+	w.t.Helper()
+	w.Locked(func() { w.HasLostQuorum = w.ServingCluster() == "" })
+	time.Sleep(4 * time.Minute)
+	w.Locked(func() { assert.False(w.t, w.HasLostQuorum, "%q", w.Events) })
+}
+
+// regainQuorumBeside leaves a dry run in a cluster that serves again, and in which one pod is empty.
+func regainQuorumBeside(w *world, empty string) {
+	w.SetVolumes(map[string]volume{empty: {}, "etcd-1": cordonedVolume})
+	w.fails("recover --yes")
+	w.Change(func() { w.Volumes["etcd-1"].HasNoNode = false })
+	require.Contains(w.t, w.succeeds("status"), "etcd-1  ready")
+}
+
+func TestRecoverKeepsItsTaskWhileMemberIsEmpty(t *testing.T) {
+	t.Parallel()
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": cordonedVolume})
+		time.AfterFunc(time.Minute, func() { w.Locked(func() { w.Volumes["etcd-1"].HasNoNode = false }) })
+		for range 2 {
+			assert.Regexp(t, `(?s)the quorum is back, but etcd-0 has no data.*hint: run kubectl etcdinit replace etcd-0`, w.fails("recover --yes"))
+			w.wantNoOutage()
+		}
+		w.succeeds("replace etcd-0 --yes")
+		assert.Contains(t, w.succeeds("recover"), "Its pods now restart one at a time")
+		w.wantNoOutage()
+		w.wantHealthy(oldCluster, clusterRevision)
+	})
+}
+
+// Neither order gets past the last pod. But Kubernetes 1.37 restarts pods that are not available yet.
+func TestRecoverEndsBesideEmptyLastPod(t *testing.T) {
+	t.Parallel()
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.Locked(func() { w.Set.Spec.MinReadySeconds, w.original.MinReadySeconds = 90, 90 })
+		regainQuorumBeside(w, "etcd-2")
+		w.Locked(func() { w.HasLostQuorum = false })
+		assert.Contains(t, w.succeeds("recover"), "etcd-2 has no data. Unless it joins by itself, run kubectl etcdinit replace etcd-2")
+		w.Locked(func() { assert.False(t, w.HasLostQuorum) })
+		w.wantNoOutage()
+	})
+}
+
+func TestCancelAsksBeforeRolloutStopsCluster(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.Locked(func() { w.HasOldRollout = true })
+		regainQuorumBeside(w, "etcd-0")
+		assert.Regexp(t, `(?s)the rollout can stop the cluster.*first run kubectl etcdinit replace etcd-0.*Type yes`, w.fails("cancel", "no"))
+		w.wantNoChange()
+		w.Locked(func() { w.HasLostQuorum = false })
+		w.succeeds("cancel", "yes")
+		w.Locked(func() { assert.True(t, w.HasLostQuorum, "the question was needed") })
+	})
+}
+
+func TestRolloutWithSpareMemberNeedsNoQuestion(t *testing.T) {
+	t.Parallel()
+	inEachRollout(t, 5, func(_ *testing.T, w *world) {
+		w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
+		w.fails("recover --yes")
+		w.Change(func() { w.Volumes["etcd-1"].HasNoNode, w.Volumes["etcd-2"].HasNoNode = false, false })
+		w.succeeds("cancel")
+		w.wantNoOutage()
+	})
+}
+
+func TestRolloutOfSingleMemberIsAnnounced(t *testing.T) {
+	t.Parallel()
+	inWorldOf(t, 1, func(t *testing.T, w *world) {
+		assert.Regexp(t, `(?s)the cluster stops serving once more.*The StatefulSet is as it was`, w.succeeds(restoreOldSnapshot))
+	})
+}
+
+// In each test, the cluster serves, but no pod is ready yet.
+func TestCommandsDuringTheReadinessDelay(t *testing.T) {
+	t.Parallel()
+	restartAndServe := func(w *world) {
+		w.Locked(func() {
+			for _, p := range w.LivePods() {
+				w.DeletePod(p)
+			}
+		})
+		time.Sleep(15 * time.Second)
+		w.Locked(func() {
+			require.Equal(w.t, oldCluster, w.ServingCluster())
+			w.Events, w.HasLostQuorum = nil, false
+		})
+	}
+	inWorld(t, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		restartAndServe(w)
+		assert.Contains(t, w.fails("recover --yes"), "the cluster has a quorum")
+		w.wantNoChange()
+	})
+	inWorld(t, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		restartAndServe(w)
+		w.succeeds(restoreOldSnapshot)
+		assert.Equal(t, []string{"save c1", "save c2"}, w.EventsLike("save"))
+	})
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
+		w.fails("recover --yes")
+		w.Locked(func() { w.Volumes["etcd-1"].HasNoNode, w.Volumes["etcd-2"].HasNoNode = false, false })
+		restartAndServe(w)
+		w.succeeds("cancel")
+		w.Locked(func() { assert.False(t, w.HasLostQuorum) })
+		w.wantNoOutage()
+	})
+}
+
+// These members are the chart's with S3: they have the delay, and start no empty cluster beside snapshots.
+func TestProceduresWithTheChartsDefaults(t *testing.T) {
+	t.Parallel()
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		w.Locked(func() { w.ListsSnapshots = true })
+		w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": {}, "etcd-2": {}})
+		assert.Contains(t, w.succeeds("status"), "If no volume is intact:\n  kubectl etcdinit restore")
+		assert.Contains(t, w.fails("recover --yes"), "all volumes are empty")
+		w.killOnEvent(restoreOldSnapshot, "template: restore")
+		w.Locked(func() { w.MembersCannotReadBackups = true })
+		assert.Contains(t, w.fails("cancel --yes"), "no volume is known to have the old data")
+		w.Change(func() { w.MembersCannotReadBackups = false })
+
+		w.succeeds(restoreOldSnapshot)
+		w.wantNoOutage()
+		w.loseQuorum()
+		w.succeeds("recover --yes")
+		w.wantNoOutage()
+		w.succeeds("replace etcd-1 --yes")
+		w.wantHealthy("c3", snapshotRevision)
+	})
+}
