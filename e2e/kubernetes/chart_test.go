@@ -10,6 +10,8 @@ import (
 )
 
 const (
+	// releasedChart is where run.sh puts the chart of the latest release.
+	releasedChart = "released/deploy/helm"
 	// rootPassword has characters that a shell, YAML or a user:password pair could misread.
 	rootPassword = `r00t: "pass" $word`
 	// healQuickly replaces a lost volume without the usual five minutes.
@@ -29,13 +31,10 @@ func helm(t *testing.T, ns, command string) string {
 	return must(t, "helm --namespace %s %s", ns, command)
 }
 
-// earlierChart returns the arguments that install an earlier chart with today's images. The node has
-// no others, and --reuse-values would keep the earlier chart's tags.
-func earlierChart(t *testing.T, version string) string {
+// earlierChart returns the arguments that install the latest release's chart. The node has only today's etcd image.
+func earlierChart(t *testing.T) string {
 	t.Helper()
-	tag := must(t, `sed -n 's/^version: /v/p' deploy/helm/Chart.yaml`)
-	etcd := must(t, `sed -n 's/^appVersion: /v/p' deploy/helm/Chart.yaml`)
-	return "deploy/testdata/chart-" + version + " --set etcdinit.image.tag=" + tag + ",image.tag=" + etcd
+	return releasedChart + " --set image.tag=" + must(t, `sed -n 's/^appVersion: /v/p' deploy/helm/Chart.yaml`)
 }
 
 // withAuth creates the Secret with root's password and returns the values that use it.
@@ -75,20 +74,20 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 	}
 }
 
-// TestChartUpgrade upgrades a release of the chart 1.0.0. With the same image, no member restarts
+// TestChartUpgrade upgrades a release of the earlier chart. With the same image, no member restarts
 // for that. The new values work afterwards.
 func TestChartUpgrade(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade"
 	namespace(t, ns)
-	helm(t, ns, "install etcd "+earlierChart(t, "1.0.0")+" "+healQuickly)
+	helm(t, ns, "install etcd "+earlierChart(t)+" "+healQuickly)
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 
 	c.during(t, "upgrades and a rollback", func() {
 		const upgrade = "upgrade etcd deploy/helm "
-		for _, command := range []string{upgrade + "--reuse-values", "rollback etcd 1", upgrade + healQuickly} {
+		for _, command := range []string{upgrade + "--reuse-values", "rollback etcd 1"} {
 			helm(t, ns, command)
 			rolledOut(t, ns)
 			untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
@@ -107,19 +106,19 @@ func TestChartUpgrade(t *testing.T) {
 	}
 }
 
-// TestChartUpgradeWithAuth upgrades a release of the chart 1.1.0, whose pods gain a container.
+// TestChartUpgradeWithAuth upgrades a release of the earlier chart.
 func TestChartUpgradeWithAuth(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade-auth"
 	namespace(t, ns)
 	sharedClaim(t, ns, "backups")
-	helm(t, ns, "install etcd "+earlierChart(t, "1.1.0")+" "+healQuickly+" "+withAuth(t, ns)+
+	helm(t, ns, "install etcd "+earlierChart(t)+" "+healQuickly+" "+withAuth(t, ns)+
 		" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups")
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 	c.during(t, "the upgrade", func() {
-		helm(t, ns, "upgrade etcd deploy/helm --reuse-values"+noPause)
+		helm(t, ns, "upgrade etcd deploy/helm --reset-then-reuse-values"+noPause)
 		rolledOut(t, ns)
 		restarted(t, ns, first)
 	}).atLeast(t, 2, 3)

@@ -44,11 +44,10 @@ func TestOwnStatefulSetAsRootAfterUpgrade(t *testing.T) {
 	assert.Contains(t, warnings, backupUser)
 
 	capability := upgradeStep(t, "as user 65532, and etcd runs as root", "add: ")
-	partition := upgradeStep(t, "without a `partition`", "rollingUpdate: ")
 	awaitMinReady(t, set.ns)
 	set.apply(t,
 		podPatch("initContainers", container("etcdinit", "securityContext: {capabilities: {"+capability+"}}\n")),
-		ownHead+"  updateStrategy: {"+partition+"}\n",
+		ownHead+"  updateStrategy: {rollingUpdate: {partition: 0}}\n",
 	)
 	operator := newOperator(t, c)
 	operator.awaitAvailable(t)

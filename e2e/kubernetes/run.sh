@@ -58,6 +58,15 @@ git archive beeeace676075ed97f85236f550c25451440ca6c | tar -x -C "$dir/images/v1
 "$dir/images/v1.16.0/tools/compile" -buildvcs=false -o "$dir/images/etcdinit" ./cmd/etcdinit
 "$dir/images/archive" localhost/etcdinit:v1.16.0 "$dir/images/v1.16.0.tar" entrypoint:/etcdinit "$dir/images/etcdinit=/etcdinit"
 
+# The tests of upgrades start from the latest release. Its image has the name that its chart expects.
+released=$dir/source/released
+mkdir "$released"
+git archive "$(cat internal/testkit/release/commit)" | tar -x -C "$released"
+"$released/tools/compile" -buildvcs=false -o "$dir/images/etcdinit" ./cmd/etcdinit
+tag=$(sed -n 's/^version: /v/p' "$released/deploy/helm/Chart.yaml")
+! grep -qx "version: ${tag#v}" deploy/helm/Chart.yaml || { echo "e2e/kubernetes: $tag is released already: raise the version" >&2; exit 1; }
+"$dir/images/archive" "ghcr.io/etcdinit/etcdinit:$tag" "$dir/images/released.tar" entrypoint:/etcdinit "$dir/images/etcdinit=/etcdinit"
+
 cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
