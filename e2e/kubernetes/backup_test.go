@@ -14,9 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// everyMinute shortens the schedule of a kustomization.
-const everyMinute = `patches:
-- target: {kind: CronJob, name: etcd-backup}
+// everyMinute shortens the schedule of a kustomization. It continues the list of noDelayPatch.
+const everyMinute = `- target: {kind: CronJob, name: etcd-backup}
   patch: '[{"op": "replace", "path": "/spec/schedule", "value": "* * * * *"}]'
 `
 
@@ -111,7 +110,8 @@ func claimDir(t *testing.T, ns, name string) string {
 	return filepath.Join(dir, "pv", strings.TrimPrefix(volume, "pv-"))
 }
 
-// TestDrillKustomize runs the README's kustomization and commands, with a real S3 server.
+// TestDrillKustomize runs the README's kustomization and commands, with a real S3 server. It restores by hand, and
+// then enables the automatic restore.
 func TestDrillKustomize(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "drill"
@@ -122,8 +122,19 @@ func TestDrillKustomize(t *testing.T) {
 		s3Key, s3Secret, s3.EndpointURL())
 	readme.runIn(t, ns, "backup-secret")
 	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "backup-kustomization"))
-	dir := kustomization(t, ns, text+everyMinute)
+	must(t, "kubectl apply -k %s", kustomization(t, ns, text+noDelayPatch))
+	allReady(t, ns, 3, 4*time.Minute)
+	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
+	saved := o.save(t)
+	o.loseVolumes(t, 0, 1, 2)
+	o.wantNoEmptyCluster(t, 42, besideSnapshots)
+	o.restore(t, saved)
+
+	text = edit(t, text, "transformers:", readme.snippet(t, "manual-literal")+"transformers:")
+	text = edit(t, text, "components/backup\n", "components/backup\n- ../"+readme.code(t, "Automatic restore", "components/")+"\n")
+	dir := kustomization(t, ns, text+noDelayPatch+everyMinute)
 	must(t, "kubectl apply -k %s", dir)
+	rolledOut(t, ns)
 	drill(t, ns, "", func() {
 		destroyMembers(t, ns)
 		must(t, "kubectl apply -k %s", dir)
@@ -169,7 +180,7 @@ components: [../components/backup-volume, ../components/backup-restore, ../compo
 configMapGenerator:
 - {name: etcd-backup, literals: [age-recipient=`+recipient+`, `+literals+`], options: {disableNameSuffixHash: true}}
 transformers: [../parameters]
-`+everyMinute+anotherUser+strings.TrimPrefix(noPausePatch, "patches:\n")))
+`+noDelayPatch+everyMinute+anotherUser))
 	}
 	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
@@ -209,13 +220,14 @@ func TestDrillChart(t *testing.T) {
 	s3Endpoint := startS3(t).EndpointURL().String()
 	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
 		ns, s3Key, s3Secret)
-	install := "install etcd deploy/helm " + withAuth(t, ns) + " --set backup.enabled=true,backup.restore=true,backup.schedule='* * * * *' " +
+	install := "install etcd " + openChart + noDelay + " " + withAuth(t, ns) +
+		" --set backup.enabled=true,backup.restore=true,backup.schedule='* * * * *' " +
 		"--set backup.s3.url=s3://backups/chart,backup.s3.region=us-east-1,backup.s3.existingSecret=s3,backup.s3.endpoint=" + s3Endpoint
-	helm(t, ns, install)
+	helm(t, ns, install+" --set backup.allowEmpty=true")
 	drill(t, ns, rootPassword, func() {
 		helm(t, ns, "uninstall etcd")
 		destroyMembers(t, ns)
-		helm(t, ns, install+" --set backup.allowEmpty=false")
+		helm(t, ns, install)
 	})
 	needsUser(t, ns, "etcd-0")
 }
@@ -228,8 +240,8 @@ func TestDrillChartVolume(t *testing.T) {
 	volume := sharedClaim(t, ns, "backups")
 	must(t, "chmod g-s %s", volume) // as on NFS: a directory that the kubelet creates is not the pods'
 	t.Cleanup(func() { must(t, "chmod g+s %s", volume) })
-	helm(t, ns, "install etcd deploy/helm --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
-		"backup.schedule='* * * * *',podSecurityContext.runAsUser=1000")
+	helm(t, ns, "install etcd "+openChart+noDelay+" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
+		"backup.allowEmpty=true,backup.schedule='* * * * *',podSecurityContext.runAsUser=1000")
 	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
 
 	scheduled(t, ns)

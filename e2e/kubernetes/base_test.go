@@ -102,7 +102,7 @@ func TestBase(t *testing.T) {
 	step("configuration changed", func(t *testing.T) {
 		before := pods(t, "etcd")
 		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../base]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
-			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noPausePatch)
+			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noDelayPatch)
 		must(t, "{ cat deploy/kubernetes/base/etcd.yaml; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml", dir)
 		must(t, "kubectl apply -k %s", dir)
 		lowest := 3
@@ -158,7 +158,7 @@ func TestBase(t *testing.T) {
 		shrink()
 
 		// The replicas and the members, as a kustomization does it.
-		applyBase(t, "etcd", "components: [../components/members-5]\n"+noPausePatch)
+		applyBase(t, "etcd", "components: [../components/members-5]\n"+noDelayPatch)
 		for _, name := range []string{"etcd-3", "etcd-4"} {
 			message := refused(t, "etcd", name, 42, 2*time.Minute)
 			if !strings.Contains(message, "--if-running=join") {
@@ -177,7 +177,7 @@ func TestBase(t *testing.T) {
 		if !strings.Contains(out, "lists 3 members, and discovery has 5") && !strings.Contains(out, "but --size is 5") {
 			t.Errorf("the old member does not tell of the new ones: %s", out)
 		}
-		applyBase(t, "etcd", noPausePatch)
+		applyBase(t, "etcd", noDelayPatch)
 		shrink()
 	})
 

@@ -46,32 +46,27 @@ func testRollout(t *testing.T) {
 		const ns = "cache-base"
 		namespace(t, ns)
 		applyBase(t, ns, "")
-		keepsWriting(t, ns, rolloutRestart)
+		keepsWriting(t, connect(t, ns, "", service("etcd-client", ns)), rolloutRestart)
 	})
-	t.Run("chart", func(t *testing.T) {
-		const ns = "cache-chart"
-		namespace(t, ns)
-		helm(t, ns, "install etcd deploy/helm")
-		keepsWriting(t, ns, rolloutRestart)
-	})
-	t.Run("evictions with a delayed probe", func(t *testing.T) {
+	t.Run("upgrade of the production example", testProductionUpgrade)
+	t.Run("evictions", func(t *testing.T) {
 		const ns = "cache-evictions"
 		namespace(t, ns)
-		helm(t, ns, "install etcd deploy/helm --set readinessInitialDelaySeconds=30")
-		keepsWriting(t, ns, evictAll)
+		helm(t, ns, "install etcd "+openChart)
+		keepsWriting(t, connect(t, ns, "", service("etcd-client", ns)), evictAll)
 	})
 }
 
 // keepsWriting fails if writes stop while replacePods replaces three pods, from the last to the first.
-func keepsWriting(t *testing.T, ns string, replacePods func(t *testing.T, ns string)) {
+func keepsWriting(t *testing.T, c *client, replacePods func(t *testing.T, ns string)) {
 	t.Helper()
 	const (
 		cacheTime = 30 * time.Second
 		// A write that a stopping member has accepted may time out, and so may one during an election.
 		maxStall = 5 * time.Second
 	)
+	ns := c.ns
 	first := allReady(t, ns, 3, 4*time.Minute)
-	c := connect(t, ns, "", service("etcd-client", ns))
 	c.fill(t, 10)
 	awaitMinReady(t, ns)
 	seen := c.during(t, "new pods", func() {

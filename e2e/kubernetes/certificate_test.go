@@ -8,11 +8,13 @@ import (
 	"crypto/x509/pkix"
 	"encoding/json"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
@@ -63,6 +65,15 @@ func (s certificateSpec) issue(t *testing.T, ca *certtest.CA) (cert, key string)
 	})
 }
 
+// keyPair issues the certificate for a client in the test's own process.
+func (s certificateSpec) keyPair(t *testing.T, ca *certtest.CA) tls.Certificate {
+	t.Helper()
+	cert, key := s.issue(t, ca)
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+	require.NoError(t, err)
+	return pair
+}
+
 // createSecret issues the certificate, and stores it under cert-manager's keys.
 func (s certificateSpec) createSecret(t *testing.T, ns string, ca *certtest.CA) {
 	t.Helper()
@@ -73,6 +84,7 @@ func (s certificateSpec) createSecret(t *testing.T, ns string, ca *certtest.CA) 
 
 // TestChartCertificates runs the chart with authentication and its own Certificate, which has no common name.
 // A client with the manual's Certificate writes through a node port, also after a member is replaced.
+// That Certificate does not open the peer port.
 func TestChartCertificates(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "chart-certificates"
@@ -83,20 +95,17 @@ func TestChartCertificates(t *testing.T) {
 	member.IPAddresses = append(member.IPAddresses, nodeAddress) // The manual asks for the outside name.
 	member.createSecret(t, ns, ca)
 	helm(t, ns, "install etcd deploy/helm --set service.type=NodePort,tls.enabled=true,tls.existingSecret="+member.SecretName+
-		" "+healQuickly+" "+withAuth(t, ns))
+		noDelay+" "+healQuickly+" "+withAuth(t, ns))
 	allReady(t, ns, 3, 5*time.Minute)
 
 	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "client-certificate"))
 	const asRoot = "--user=root --password='" + rootPassword + "' "
 	etcdctl(t, ns, "etcd-0", asRoot+"user add --no-password "+app.CommonName)
 	etcdctl(t, ns, "etcd-0", asRoot+"user grant-role "+app.CommonName+" root")
-	cert, key := app.issue(t, ca)
-	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
-	require.NoError(t, err)
 	port := must(t, "kubectl -n %s get service etcd-client -o jsonpath='{..nodePort}'", ns)
 	config := clientConfig([]string{"https://" + net.JoinHostPort(nodeAddress, port)})
 	config.TLS = ca.ClientConfig()
-	config.TLS.Certificates = []tls.Certificate{pair}
+	config.TLS.Certificates = []tls.Certificate{app.keyPair(t, ca)}
 	c := connectWith(t, ns, config)
 	c.fill(t, 10)
 
@@ -105,4 +114,33 @@ func TestChartCertificates(t *testing.T) {
 	c.voters(t, 3, "etcd-1", before)
 	c.fill(t, 10)
 	c.verify(t)
+	wantOnlyMembersOnPeerPort(t, ns, ca)
+}
+
+// wantOnlyMembersOnPeerPort checks that each pod's peer port rejects the manual's client certificate, and accepts the
+// same certificate with a member's name.
+func wantOnlyMembersOnPeerPort(t *testing.T, ns string, ca *certtest.CA) {
+	t.Helper()
+	// The pods see the test at this address. etcd requires it in a peer's certificate that has other names.
+	const podGateway = "10.222.0.1"
+	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "client-certificate"))
+	for name, p := range allReady(t, ns, 3, 3*time.Minute) {
+		host := name + ".etcd." + ns + ".svc.cluster.local"
+		listMembers := func(spec certificateSpec) error {
+			config := ca.ClientConfig()
+			config.ServerName = host
+			config.Certificates = []tls.Certificate{spec.keyPair(t, ca)}
+			client := http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+net.JoinHostPort(p.Status.PodIP, "2380")+"/members", nil)
+			require.NoError(t, err)
+			return answer(&client, req, nil)
+		}
+		named := app
+		named.IPAddresses = []string{podGateway}
+		named.DNSNames = []string{"etcd-0.etcd." + ns + ".svc.cluster.local"}
+		require.NoError(t, listMembers(named), name)
+		assert.Error(t, listMembers(app), name)
+		named.DNSNames = []string{"app." + ns + ".svc.cluster.local"}
+		assert.Error(t, listMembers(named), name)
+	}
 }

@@ -4,9 +4,13 @@ package kubernetes
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -16,12 +20,16 @@ const (
 	rootPassword = `r00t: "pass" $word`
 	// healQuickly replaces a lost volume without the usual five minutes.
 	healQuickly = "--set etcdinit.ifRunning=replace,etcdinit.replaceAfter=5s"
-	// noPause and noPausePatch shorten the rollouts of the chart and of a kustomization. They are for
+	// openChart is the chart for tests in which it does not matter who can reach etcd.
+	openChart = "deploy/helm --set allowInsecure=true"
+	// readinessDelay is how long a new pod of the chart or the manifests is not ready, so that DNS caches can expire.
+	readinessDelay = 30 * time.Second
+	// noDelay and noDelayPatch remove that delay from the chart and from a kustomization. They are for
 	// tests without a DNS cache.
-	noPause      = " --set minReadySeconds=0"
-	noPausePatch = `patches:
-- target: {kind: StatefulSet, name: etcd}
-  patch: '[{"op": "add", "path": "/spec/minReadySeconds", "value": 0}]'
+	noDelay      = " --set readinessInitialDelaySeconds=0"
+	noDelayPatch = `patches:
+- target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}
+  patch: '[{"op": "add", "path": "/spec/template/spec/containers/0/readinessProbe/initialDelaySeconds", "value": 0}]'
 `
 )
 
@@ -74,28 +82,52 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 	}
 }
 
-// TestChartUpgrade upgrades a release of the earlier chart. With the same image, no member restarts
-// for that. The new values work afterwards.
+// TestChartUpgrade upgrades a release of the earlier chart that every pod can use. The chart refuses that, and each of
+// its hints leads out with the release's values. The new values work afterwards.
 func TestChartUpgrade(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade"
+	const upgrade = "helm --namespace " + ns + " upgrade etcd deploy/helm"
 	namespace(t, ns)
-	helm(t, ns, "install etcd "+earlierChart(t)+" "+healQuickly)
-	first := allReady(t, ns, 3, 3*time.Minute)
+	helm(t, ns, "install etcd "+earlierChart(t))
+	rolledOut(t, ns)
+	first := pods(t, ns)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
+	const ownValues = "get values etcd -o json | jq 'del(.allowInsecure, .networkPolicy)'"
+	values := helm(t, ns, ownValues)
 
-	c.during(t, "upgrades and a rollback", func() {
-		const upgrade = "upgrade etcd deploy/helm "
-		for _, command := range []string{upgrade + "--reuse-values", "rollback etcd 1"} {
-			helm(t, ns, command)
-			rolledOut(t, ns)
-			untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
-		}
+	var hints []string
+	c.during(t, "a refused upgrade", func() {
+		out, err := zsh.paste(t, upgrade)
+		require.Error(t, err, out)
+		hints = regexp.MustCompile(`(?m)^ +--.*`).FindAllString(out, -1)
+		require.Len(t, hints, 2, out)
+		pause(t, 5*time.Second) // A rollout would have begun by now.
 	}).atLeast(t, 3, 3)
+	untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
+	assert.Equal(t, "1", helm(t, ns, "history etcd -o json | jq length"))
+
+	const policies = "kubectl -n " + ns + " get networkpolicies -o name"
+	c.during(t, "the upgrade with each hint, and a rollback", func() {
+		zsh.succeeds(t, upgrade+hints[0])
+		rolledOut(t, ns)
+		restarted(t, ns, first)
+		assert.NotEmpty(t, must(t, policies))
+		assert.Equal(t, values, helm(t, ns, ownValues))
+
+		helm(t, ns, "rollback etcd 1")
+		rolledOut(t, ns)
+		awaitMinReady(t, ns)
+
+		zsh.succeeds(t, upgrade+hints[1])
+		rolledOut(t, ns)
+		assert.Empty(t, must(t, policies))
+		assert.Equal(t, values, helm(t, ns, ownValues))
+	}).atLeast(t, 2, 3)
 
 	// Turning authentication on restarts the members, for JWT.
-	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns)+noPause)
+	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns)+noDelay)
 	rolledOut(t, ns)
 	needsUser(t, ns, "etcd-0")
 	root := connect(t, ns, rootPassword, service("etcd-client", ns))
@@ -106,7 +138,7 @@ func TestChartUpgrade(t *testing.T) {
 	}
 }
 
-// TestChartUpgradeWithAuth upgrades a release of the earlier chart.
+// TestChartUpgradeWithAuth upgrades a release of the earlier chart that has a password and a backup PVC.
 func TestChartUpgradeWithAuth(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade-auth"
@@ -118,7 +150,7 @@ func TestChartUpgradeWithAuth(t *testing.T) {
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 	c.during(t, "the upgrade", func() {
-		helm(t, ns, "upgrade etcd deploy/helm --reset-then-reuse-values"+noPause)
+		helm(t, ns, "upgrade etcd deploy/helm --reset-then-reuse-values --set networkPolicy.enabled=true"+noDelay)
 		rolledOut(t, ns)
 		restarted(t, ns, first)
 	}).atLeast(t, 2, 3)
@@ -134,7 +166,7 @@ func TestChartAuth(t *testing.T) {
 	inParallel(t, 5)
 	const ns = "auth"
 	namespace(t, ns)
-	helm(t, ns, "install etcd deploy/helm "+healQuickly+" "+withAuth(t, ns))
+	helm(t, ns, "install etcd "+openChart+noDelay+" "+healQuickly+" "+withAuth(t, ns))
 	allReady(t, ns, 3, 3*time.Minute)
 	needsUser(t, ns, "etcd-1")
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
@@ -177,22 +209,22 @@ func TestChartFewerMembers(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "fewer"
 	namespace(t, ns)
-	helm(t, ns, "install etcd deploy/helm "+healQuickly)
+	helm(t, ns, "install etcd "+openChart+" "+healQuickly)
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 	c.during(t, "three members to one", func() {
 		helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set members=1")
+		restarted(t, ns, map[string]pod{"etcd-0": first["etcd-0"]}) // A single member has no readiness delay.
 		allReady(t, ns, 1, 3*time.Minute)
 		c.voters(t, 1, "", before)
 	})
-	untouched(t, ns, first, "etcd-0")
 	c.fill(t, 1)
 
 	// The claims of the removed members are still there, with their data.
 	c.during(t, "one member to three", func() {
 		helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set members=3")
 		c.voters(t, 3, "etcd-2", before)
-		allReady(t, ns, 3, 3*time.Minute)
+		rolledOut(t, ns)
 	})
 }

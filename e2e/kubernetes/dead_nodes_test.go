@@ -38,11 +38,13 @@ func TestDeadNodes(t *testing.T) {
 func replaceAfterOneNode(t *testing.T, o *operator, pool *nodePool) {
 	t.Log("One node dies while the client writes.")
 	o.during(t, "a dead node", func() {
+		node := pods(t, o.ns)[o.podName(1)].Spec.NodeName
 		pool.powerOff(t, o.ns, o.podName(1))
 		pool.addNodes(t, 1)
 		pool.awaitUnreachable(t, o.ns)
 		assert.Contains(t, o.wantDeadNodesInStatus(t, 1), "replace "+o.podName(1))
 		o.forceDeletion(t, 1)
+		bash.succeeds(t, edit(t, o.script(t, "taint"), `\bNODE\b`, node))
 	}).keptQuorum(t)
 	o.replace(t, 1)
 }

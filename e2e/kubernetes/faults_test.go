@@ -12,6 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// besideSnapshots is etcdinit's message if all volumes are empty, but the backup location is not.
+const besideSnapshots = "the backup location has snapshots"
+
 func (o *operator) podNames(numbers []int) []string {
 	var names []string
 	for _, n := range numbers {
@@ -96,7 +99,23 @@ func (o *operator) wantWaitForRestore(t *testing.T) {
 			return nil
 		})
 	}
+	o.wantNoData(t)
+}
+
+// wantNoEmptyCluster checks that three pods have refused to start with this status and message, and have written no data.
+func (o *operator) wantNoEmptyCluster(t *testing.T, status int, message string) {
+	t.Helper()
 	for n := range 3 {
-		require.NoDirExists(t, filepath.Join(claimDir(t, o.ns, "data-"+o.podName(n)), "data/member"))
+		require.Contains(t, refused(t, o.ns, o.podName(n), status, 5*time.Minute), message)
+	}
+	o.wantNoData(t)
+}
+
+// wantNoData checks that etcd has run in none of three pods.
+func (o *operator) wantNoData(t *testing.T) {
+	t.Helper()
+	noneStarted(t, o.ns)
+	for n := range 3 {
+		require.Empty(t, must(t, "find %s -name member", claimDir(t, o.ns, "data-"+o.podName(n))))
 	}
 }

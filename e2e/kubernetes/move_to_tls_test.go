@@ -12,15 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// writeProductionValues copies the chart's example to production.yaml, and edits it as the README says for a
-// cluster without the Prometheus Operator. It also removes the pauses of a rollout.
+// writeProductionValues copies the chart's example to production.yaml, and edits it as "Move to TLS" says, for a
+// cluster without the Prometheus Operator. It also removes the readiness delay.
 func writeProductionValues(t *testing.T, s3Endpoint string) {
 	t.Helper()
 	values := must(t, "cat deploy/helm/examples/production.yaml")
 	values = edit(t, values, "PUBLIC-KEY", must(t, "age-keygen -y etcd-secrets/key.txt"))
 	values = edit(t, values, "region: .*", "region: us-east-1\n    endpoint: "+s3Endpoint)
 	values = edit(t, values, "(?s)\npodMonitor:.*", "")
-	values = edit(t, values, "readinessInitialDelaySeconds: 30", "minReadySeconds: 0")
+	values = edit(t, values, "# restoreSnapshot:", "restoreSnapshot:")
+	values += "\nreadinessInitialDelaySeconds: 0"
 	must(t, "cat >production.yaml <<'END'\n%s\nEND", values)
 	t.Cleanup(func() { must(t, "rm production.yaml") })
 }
@@ -57,7 +58,8 @@ func TestMoveToTLS(t *testing.T) {
 
 	createSecret := readme.code(t, "Authentication", "kubectl -n etcd create secret")
 	zsh.succeeds(t, edit(t, createSecret, "FILE", tempFile(t, password+"\n")))
-	helm(t, ns, "upgrade etcd deploy/helm --wait -f "+tempFile(t, readme.snippet(t, "auth-values"))+noPause)
+	helm(t, ns, "upgrade etcd deploy/helm --wait -f deploy/helm/examples/namespace.yaml -f "+
+		tempFile(t, readme.snippet(t, "auth-values"))+noDelay)
 	needsUser(t, ns, "etcd-0")
 	asRoot := readme.code(t, "Authentication", "--user")
 	etcdctl(t, ns, "etcd-0", edit(t, asRoot, "PASSWORD", password)+" user list")
@@ -105,7 +107,12 @@ func moveToTLS(t *testing.T, readme *page, before memberList) {
 	zsh.refuses(t, ns, uninstallAnotherRelease+save, "must be deleted before its PVCs")
 	snapshot := snapshotName(t, zsh.succeeds(t, save))
 	zsh.succeeds(t, readme.block(t, "move-install"))
-	assert.Contains(t, zsh.succeeds(t, readme.block(t, "move-check")), snapshot)
+	o := newOperator(t, &client{ns: ns})
+	term := startInTerminal(t, readme.block(t, "move-restore"))
+	require.Contains(t, term.answer(t, snapshotPrompt, snapshot), snapshot)
+	o.confirm(t, term)
+	o.awaitFinish(t, term)
+	rolledOut(t, ns)
 
 	c := connectToProduction(t)
 	greeting, err := c.Get(t.Context(), "greeting")

@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -62,7 +63,6 @@ func lifeFromSRV(t *testing.T) {
 		_, err := c.Put(t.Context(), fmt.Sprint("large/", i), strings.Repeat("x", 1<<20))
 		require.NoError(t, err)
 	}
-	awaitMinReady(t, ns)
 
 	c.step(t, "a rollout", 3, func() {
 		lines = append(lines, manual.heal, ownQuickReplace)
@@ -95,7 +95,8 @@ func lifeFromSRV(t *testing.T) {
 	})
 	c.step(t, "the lines are taken out", 3, func() {
 		kept := edit(t, manual.boot, `(?s)  template:.*`, "")
-		apply(3, manual.service, kept, manual.etcdFlags)
+		probe := regexp.MustCompile(`(?m)^ {8}readinessProbe:\n( {10}.*\n)+`).FindString(manual.boot)
+		apply(3, manual.service, kept, podPatch("containers", container("etcd", "")+probe), manual.etcdFlags)
 	})
 	wantNoInitContainers(t, ns)
 	manual.elsewhere("apply", "wait") // TestExampleManifest

@@ -23,7 +23,13 @@ func TestOwnStatefulSetAsRoot(t *testing.T) {
 	assert.Empty(t, set.manual.warnings(t, set.ns))
 
 	operator := newOperator(t, c)
-	operator.restore(t, operator.save(t))
+	name, value, _ := strings.Cut(operator.manual.value(t, "Back up your own StatefulSet", "ETCDINIT_RESTORE_SNAPSHOT"), "=")
+	set.apply(t, podPatch("initContainers", container("etcdinit", "env: [{name: "+name+", value: '"+value+"'}]\n")))
+	operator.awaitAvailable(t)
+	saved := operator.save(t)
+	operator.loseVolumes(t, 0, 1, 2)
+	operator.wantWaitForRestore(t)
+	operator.restore(t, saved)
 
 	c.restoreOwn(t, func(block string) { set.apply(t, block) })
 }
@@ -44,7 +50,6 @@ func TestOwnStatefulSetAsRootAfterUpgrade(t *testing.T) {
 	assert.Contains(t, warnings, backupUser)
 
 	capability := upgradeStep(t, "as user 65532, and etcd runs as root", "add: ")
-	awaitMinReady(t, set.ns)
 	set.apply(t,
 		podPatch("initContainers", container("etcdinit", "securityContext: {capabilities: {"+capability+"}}\n")),
 		ownHead+"  updateStrategy: {rollingUpdate: {partition: 0}}\n",

@@ -132,17 +132,22 @@ func (o *operator) awaitFinish(t *testing.T, term *terminal) string {
 	return output
 }
 
-// replace replaces a member while the client writes. The other pods must keep running.
-func (o *operator) replace(t *testing.T, n int) {
+// replace replaces a member while the client writes. The other pods must keep running. It returns how long the
+// command took.
+func (o *operator) replace(t *testing.T, n int) time.Duration {
 	t.Helper()
 	spec := o.spec(t)
 	others := pods(t, o.ns)
 	size := len(others)
 	before := o.voters(t, size, "", memberList{})
+	var took time.Duration
 	o.during(t, o.ns+": replace", func() {
+		start := time.Now()
 		term := startInTerminal(t, o.replaceCommand(t, n))
 		o.confirm(t, term)
 		term.exits(t, 0)
+		took = time.Since(start)
+		t.Logf("%s: replace took %.0f s", o.ns, took.Seconds())
 		require.NoError(t, o.memberList(t).voters(size, o.podName(n), before))
 	}).keptQuorum(t)
 	delete(others, o.podName(n))
@@ -150,6 +155,7 @@ func (o *operator) replace(t *testing.T, n int) {
 		untouched(t, o.ns, others, name)
 	}
 	o.wantNoTrace(t, spec)
+	return took
 }
 
 // emptyVolume runs replace during an unfinished procedure, when the other members have no quorum.

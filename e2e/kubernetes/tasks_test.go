@@ -199,7 +199,7 @@ func (o *operator) upgrade(t *testing.T, values string) {
 	o.awaitAvailable(t)
 }
 
-// awaitAvailable waits until all pods have the newest template, and have been ready for minReadySeconds.
+// awaitAvailable waits until all pods have the newest template, and are available.
 func (o *operator) awaitAvailable(t *testing.T) {
 	t.Helper()
 	size, err := strconv.Atoi(must(t, "kubectl -n %s get statefulset %s -o jsonpath='{.spec.replicas}'", o.ns, o.statefulSet))

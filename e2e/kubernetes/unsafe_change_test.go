@@ -24,7 +24,7 @@ func TestChartRejectsTLSChange(t *testing.T) {
 	rendered := helm(t, ns, "template etcd deploy/helm --kube-version 1.34.0 --set tls.enabled=true,tls.issuerRef.name=etcd")
 	certificate, _ := splitCertificate(t, rendered)
 	certificate.createSecret(t, ns, certtest.NewCA(t, "etcd CA"))
-	helm(t, ns, "install etcd deploy/helm"+noPause)
+	helm(t, ns, "install etcd "+openChart+noDelay)
 	rolledOut(t, ns)
 	before := pods(t, ns)
 
@@ -50,8 +50,9 @@ func TestChartRejectsForgottenValues(t *testing.T) {
 	rendered := helm(t, ns, "template etcd deploy/helm --kube-version 1.34.0 --set tls.enabled=true,tls.issuerRef.name=etcd")
 	certificate, _ := splitCertificate(t, rendered)
 	certificate.createSecret(t, ns, certtest.NewCA(t, "etcd CA"))
+	sharedClaim(t, ns, "backups")
 	helm(t, ns, "install etcd deploy/helm --wait --set members=2,tls.enabled=true,tls.existingSecret=etcd-tls"+
-		" --set backup.enabled=true,backup.suspend=true,backup.s3.url=s3://unused"+noPause)
+		" --set backup.enabled=true,backup.suspend=true,backup.existingClaim=backups,backup.allowEmpty=true"+noDelay)
 
 	_, err := sh(t, "helm -n "+ns+" upgrade etcd deploy/helm --set resources.limits.memory=4Gi")
 	require.ErrorContains(t, err, "Pass the release's values file")
@@ -63,10 +64,10 @@ func TestTLSComponentStopsAtFirstPod(t *testing.T) {
 	const ns = "tls-component"
 	withDNSCache(t)
 	namespace(t, ns)
-	applyBase(t, ns, noPausePatch)
+	applyBase(t, ns, noDelayPatch)
 	before := allReady(t, ns, 3, 4*time.Minute)
 	dir := kustomization(t, ns+"-changed", "namespace: "+ns+"\nresources: [../base]\ncomponents: [../components/tls]\n"+
-		"transformers: [../parameters]\n"+noPausePatch)
+		"transformers: [../parameters]\n"+noDelayPatch)
 	certificate, manifests := splitCertificate(t, must(t, "kubectl kustomize %s", dir))
 	certificate.createSecret(t, ns, certtest.NewCA(t, "etcd CA"))
 
@@ -78,7 +79,7 @@ func TestTLSComponentStopsAtFirstPod(t *testing.T) {
 	})
 	untouched(t, ns, before, "etcd-0", "etcd-1")
 
-	applyBase(t, ns, noPausePatch)
+	applyBase(t, ns, noDelayPatch)
 	deletePods(t, ns, "etcd-2")
 	rolledOut(t, ns)
 	untouched(t, ns, before, "etcd-0", "etcd-1")
@@ -95,7 +96,7 @@ func TestChartRollbackOfServiceAccount(t *testing.T) {
 				useHelm4(t)
 			}
 			namespace(t, ns)
-			helm(t, ns, "install etcd deploy/helm --wait --set members=1,defrag.enabled=true")
+			helm(t, ns, "install etcd "+openChart+" --wait --set members=1,defrag.enabled=true")
 			first := pods(t, ns)
 			helm(t, ns, "upgrade etcd deploy/helm --reuse-values --set serviceAccount.create=true")
 			restarted(t, ns, first)

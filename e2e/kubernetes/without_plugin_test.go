@@ -20,8 +20,8 @@ const chartLocation = "/backup/prod-etcd"
 
 // readBackups has the values that the page adds for every restore, and stopReadingBackups reverts them.
 const (
-	readBackups        = "backup.suspend=true,backup.restore=true,backup.allowEmpty=false"
-	stopReadingBackups = "backup.suspend=false,backup.restore=false,backup.allowEmpty=true"
+	readBackups        = "backup.suspend=true,backup.restore=true"
+	stopReadingBackups = "backup.suspend=false,backup.restore=false"
 )
 
 // request applies values as step 1 says.
@@ -123,7 +123,7 @@ func TestRecoveryComponent(t *testing.T) {
 	const ns = "recovery"
 	component := "../" + read(t, recoveryPage).code(t, withoutPluginSection, "components/recovery")
 	namespace(t, ns)
-	applyBase(t, ns, noPausePatch+"components: ["+component+"]\n")
+	applyBase(t, ns, noDelayPatch+"components: ["+component+"]\n")
 	allReady(t, ns, 3, 3*time.Minute)
 	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
 	o.fill(t, 100)
@@ -134,13 +134,13 @@ func TestRecoveryComponent(t *testing.T) {
 	require.NotContains(t, log, "To recover")
 
 	kustomization(t, ns+"/settings", read(t, "deploy/kubernetes/README.md").snippet(t, "settings-component"))
-	const onlySettings = noPausePatch + "components: [settings]\n"
+	const onlySettings = noDelayPatch + "components: [settings]\n"
 	applyBase(t, ns, onlySettings)
 	rolledOut(t, ns)
 	require.Contains(t, o.run(t, "restore-location"), "=manual://")
 	o.loseVolumes(t, 0, 2)
 
-	withRecovery := noPausePatch + "components: [settings, " + component + "]\n"
+	withRecovery := noDelayPatch + "components: [settings, " + component + "]\n"
 	applyBase(t, ns, withRecovery)
 	oldCluster, atLeast := o.dryRun(t)
 	applyBase(t, ns, withRecovery+

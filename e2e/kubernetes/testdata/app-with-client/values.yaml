@@ -1,6 +1,7 @@
 clientReplicas: 1
 etcd:
-  minReadySeconds: 0
+  allowInsecure: true
+  readinessInitialDelaySeconds: 0
   backup:
     enabled: true
     existingClaim: backups
