@@ -57,7 +57,7 @@ func printedFlags(refusal error) (lines [][]string) {
 
 func TestChartRefusalLeadsOut(t *testing.T) {
 	t.Parallel()
-	subchart := parent(t, "helm", "main: {allowInsecure: false}", "main")
+	subchart := parent(t, "main: {allowInsecure: false}", "main")
 	for name, tt := range map[string]struct {
 		dir, set  string
 		isUpgrade bool

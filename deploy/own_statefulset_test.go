@@ -61,5 +61,6 @@ func TestOwnCronJobCanReadItsEncryptedSnapshots(t *testing.T) {
 	require.True(t, ok, "the page sets no private key")
 
 	assert.Equal(t, path.Dir(identity), at(pod, "containers/save/volumeMounts/key/mountPath"))
-	assert.Contains(t, page.Block("backup-key"), fmt.Sprint(at(pod, "volumes/key/secret/secretName"), " --from-file=", path.Base(identity), "="))
+	secret := at(pod, "volumes/key/secret/secretName")
+	assert.Contains(t, page.Block("backup-key"), fmt.Sprint(secret, " --from-file=", path.Base(identity), "="))
 }
