@@ -30,8 +30,8 @@ func (a Access) Connects(ctx context.Context, endpoints []string) bool {
 }
 
 // AdvertisedClientURLs asks the peer ports for the client URLs of the voters. The access must be that
-// for peer ports. It needs no quorum, and returns nil if no etcd answers.
-func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []string {
+// for peer ports, and client that for client ports. It needs no quorum, and returns nil if no etcd answers.
+func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string, client Access) []string {
 	urls, _ := firstAnswer(ctx, peerURLs, func(ctx context.Context, peerURL string) ([]string, bool) {
 		list, err := a.PeerList(ctx, peerURL)
 		if err != nil {
@@ -39,7 +39,7 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string) []s
 		}
 		var urls []string
 		for _, m := range list.Members {
-			for _, u := range EndpointsOf(m) {
+			for _, u := range client.WithoutDowngrade(EndpointsOf(m)) {
 				// Another host's socket or loopback address would lead to whatever runs here.
 				at, isTCP := hosturl.Split(u)
 				remoteLoopback := hosturl.Loopback(at.Host) && !hosturl.Loopback(hosturl.Host(peerURL))

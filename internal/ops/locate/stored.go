@@ -14,7 +14,7 @@ import (
 // must compare the cluster ID of the first member list with the stored one, and report the difference.
 func (t Target) ConnectToStored(ctx context.Context) etcdclient.Connect {
 	return func(candidates []string, dial etcdclient.DialFunc) (etcdclient.Cluster, error) {
-		n := newNode(t.Node)
+		n := newNode(t.Node, t.Access)
 		cluster := n.stored.ClusterID
 		access := t.Access
 		access.Dial = dial
