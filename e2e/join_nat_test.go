@@ -50,3 +50,24 @@ func TestReplacementBehindPublishedPort(t *testing.T) {
 		})
 	}
 }
+
+// Debian's /etc/hosts gives the host's own name the address 127.0.1.1. The peer certificate has only that name.
+func TestReplacementWhoseNameIsLoopback(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, shape{size: 3, family: "4", tls: true})
+	ca := c.PKI(c.hosts, c.zone)
+	c.CoreDNS(c.dns, c.zone)
+	c.init()
+	procs := c.start(lab.Newest)
+	voter, lost := c.hosts[0], c.hosts[2]
+	lostID := c.idOf(voter, lost)
+	procs[2].Kill()
+	lost.Wipe("data")
+
+	cert, key := ca.Issue([]string{c.zone.FQDN(lost), c.zone.Origin}, nil)
+	lost.Write("pki/member.crt", cert)
+	lost.Write("pki/member.key", key)
+	lost.MustRun("sh", "-c", "echo 127.0.1.1 "+c.zone.FQDN(lost)+" >>/etc/hosts")
+	c.exec(lost, lab.Newest, "--if-running=replace", "--replace-after=0s")
+	c.votes(voter, lost.Name, lostID, 2*time.Minute)
+}
