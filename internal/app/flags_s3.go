@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore"
 )
@@ -18,7 +19,7 @@ type locationOptions struct {
 // instanceRoleFlag is the only flag about S3. The other settings are AWS's variables and files.
 func (o *locationOptions) instanceRoleFlag(category string) cli.Flag {
 	return &cli.BoolFlag{
-		Name: "s3-instance-role", EnvVars: []string{"ETCDINIT_S3_INSTANCE_ROLE"}, Category: category,
+		Name: "s3-instance-role", EnvVars: []string{settings.InstanceRoleVariable}, Category: category,
 		Usage:       "if no other S3 credentials are found, get credentials for the EC2 instance role from the metadata service",
 		Destination: &o.instanceRole,
 	}

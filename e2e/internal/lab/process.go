@@ -106,9 +106,6 @@ func (h *Host) command(program string, args ...string) *exec.Cmd {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, set := h.env["ETCDINIT_RESTORE_SNAPSHOT"]; !set { // this machine's own /etc/etcd/etcdinit.env may name a restore
-		cmd.Env = append(cmd.Env, "ETCDINIT_RESTORE_SNAPSHOT=")
-	}
 	for key, value := range h.env {
 		cmd.Env = append(cmd.Env, key+"="+value)
 	}

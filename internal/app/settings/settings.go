@@ -106,6 +106,7 @@ type Resolved struct {
 	// TooManyVariablesErr replaces UnknownVariables if they exceed their limit.
 	TooManyVariablesErr error
 
+	host  *files // nil if the host's files are not read
 	typed []string
 	flags []Flag
 	notes []func(*zap.Logger)
@@ -132,6 +133,7 @@ func resolveWith(ctx context.Context, in Input, host *files) (Resolved, error) {
 		files:    host,
 	}
 	if in.Dir != "" {
+		r.host = host
 		if err := r.readHost(ctx); err != nil {
 			return Resolved{notes: r.notes}, err
 		}
