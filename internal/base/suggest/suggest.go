@@ -18,11 +18,13 @@ func Closest(given string, names []string) string {
 	if len(given) >= 10 {
 		least = 3
 	}
+	length := utf8.RuneCountInString(given)
 	for _, name := range names {
 		if len(name) < 3 || len(given) < 3 {
 			continue
 		}
-		if lengthGap(given, name) >= least { // The distance is at least as large, and takes much longer to compute.
+		gap := length - utf8.RuneCountInString(name)
+		if max(gap, -gap) >= least { // The distance is at least as large, and takes much longer to compute.
 			continue
 		}
 		if d := edlib.OSADamerauLevenshteinDistance(given, name); d < least {
@@ -31,11 +33,6 @@ func Closest(given string, names []string) string {
 		}
 	}
 	return best
-}
-
-func lengthGap(a, b string) int {
-	gap := utf8.RuneCountInString(a) - utf8.RuneCountInString(b)
-	return max(gap, -gap)
 }
 
 // maxCompared limits the time that Nearest takes. It is more than the length of any real name.
