@@ -75,7 +75,7 @@ func TestLimitUnpacking(t *testing.T) {
 func TestCheckLimitsUnpacking(t *testing.T) {
 	t.Parallel()
 	source := listingWith(t, gzipped(t, clustertest.SnapshotAt(t, 3))).source
-	source.S3 = snapstore.Options{Timeout: time.Nanosecond} // The stores of the listing keep their limits.
+	source.S3 = snapstore.Options{Timeout: -time.Second} // It has passed before the first read.
 	_, err := source.Check(t.Context(), CheckOptions{})
 	exittest.WantRefusal(t, err, exit.Write, "snapshot-unreadable", "takes too long")
 }
