@@ -58,3 +58,11 @@ func TestRecoverGivesUpOnDiskThatNeverMounts(t *testing.T) {
 		assert.Contains(t, w.succeeds("status"), "out-of-service")
 	})
 }
+
+func TestRestoreWaitsForTheDiskOfTheBackups(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(_ *testing.T, w *world) {
+		w.Locked(func() { w.BackupsAttachAt = time.Now().Add(6 * time.Minute) })
+		w.succeeds(restoreOldSnapshot)
+	})
+}

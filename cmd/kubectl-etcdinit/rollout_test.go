@@ -148,6 +148,39 @@ func TestCommandsDuringTheReadinessDelay(t *testing.T) {
 	})
 }
 
+// A node returns just before the answer, so the cluster serves, but that node's pod is not ready yet.
+func TestQuorumReturnsDuringQuestion(t *testing.T) {
+	t.Parallel()
+	for answer, other := range map[string]volume{"no": {}, "yes": {Commit: recoveryCommit()}} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.delayReadiness()
+			w.SetVolumes(map[string]volume{"etcd-1": other})
+			w.loseNodes("etcd-2")
+			comeBack := func() {
+				time.Sleep(5 * time.Minute)
+				w.Locked(func() { w.Volumes["etcd-2"].IsNodeDown = false })
+				time.Sleep(15 * time.Second)
+				w.Locked(func() { w.Events, w.HasLostQuorum = nil, false })
+			}
+			w.runAs(user{answers: []string{answer}, beforeAnswer: comeBack}, "recover")
+			w.wantNoChange()
+			w.Locked(func() { assert.False(t, w.HasLostQuorum, answer) })
+		})
+	}
+}
+
+func TestCancelAsksTheMembersAfterTheReadinessDelay(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.delayReadiness()
+		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+		w.loseNodes("etcd-2")
+		w.killOnEvent("cancel", "template: ")
+		w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(70 * time.Second) })
+		assert.Contains(t, w.succeeds("cancel"), dataRemains)
+	})
+}
+
 // These members are the chart's with S3: they have the delay, and start no empty cluster beside snapshots.
 func TestProceduresWithTheChartsDefaults(t *testing.T) {
 	t.Parallel()

@@ -148,3 +148,9 @@ func TestNeedsCancel(t *testing.T) {
 	p.Finalizers = []string{HoldFinalizer}
 	assert.True(t, NeedsCancel(p))
 }
+
+func TestStartupProbeDelaysReadiness(t *testing.T) {
+	t.Parallel()
+	etcd := core.Container{Command: []string{"etcdinit", "exec", "--", "etcd"}, StartupProbe: &core.Probe{InitialDelaySeconds: 30}}
+	assert.Equal(t, 30*time.Second, ReadinessDelay(&core.Pod{Spec: core.PodSpec{Containers: []core.Container{etcd}}}))
+}

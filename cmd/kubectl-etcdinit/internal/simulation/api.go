@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	apps "k8s.io/api/apps/v1"
@@ -160,6 +161,8 @@ func (w *Cluster) servePod(request *http.Request, name, subresource string, body
 		return http.StatusOK, p.logs[request.URL.Query().Get("container")]
 	case request.Method == http.MethodDelete && p.isJob:
 		delete(w.Pods, name)
+	case p.isJob && time.Now().Before(w.BackupsAttachAt):
+		return http.StatusOK, &core.Pod{ObjectMeta: p.ObjectMeta, Spec: p.Spec}
 	case request.Method == http.MethodDelete:
 		if *decode(body, &meta.DeleteOptions{}).Preconditions.UID != p.UID {
 			return http.StatusConflict, nil

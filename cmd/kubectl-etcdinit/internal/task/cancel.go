@@ -119,8 +119,8 @@ func questionBeforeCancel(disks []output.Disk) (q Question, mustAsk bool) {
 	if slices.ContainsFunc(disks, output.Disk.HasCommitted) {
 		q.Warnings = append(q.Warnings, "A member that has committed cannot start until the procedure is finished.")
 	}
-	q.Warnings = append(q.Warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically "+
-		"or wait with manual://.")
+	q.Warnings = append(q.Warnings, "If all volumes are empty, an empty cluster can start, unless the members restore automatically, "+
+		"wait with manual://, or find snapshots in SNAPSHOT_LOCATION.")
 	return q, true
 }
 
