@@ -84,8 +84,14 @@ func (a *admin) turnOnAuthentication() {
 
 	a.run(steps.Block("auth"), first)
 	a.run(steps.Block("auth"), first) // The page promises that this is safe.
-	require.Contains(a.t, a.try(a.asEtcdRoot("etcdctl get key"), first).Stderr, "permission denied")
 	a.auth = true
+	a.wantLoginRequired()
+}
+
+// wantLoginRequired checks that the members' certificate alone no longer reads keys.
+func (a *admin) wantLoginRequired() {
+	result := a.try(a.asEtcdRoot("unset ETCDCTL_USER; etcdctl get key"), a.members[0])
+	require.Contains(a.t, result.Stderr, "permission denied")
 }
 
 func (a *admin) changePassword() {
