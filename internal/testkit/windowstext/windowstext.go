@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
-
-	"github.com/stretchr/testify/require"
 )
 
 // Encode returns the text with CRLF and a byte order mark, in one of the encodings.
@@ -27,7 +25,9 @@ func Each(t *testing.T, test func(t *testing.T, encode Encode)) {
 func (encode Encode) File(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
-	require.NoError(t, os.WriteFile(path, []byte(encode(text)), 0o600))
+	if err := os.WriteFile(path, []byte(encode(text)), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	return path
 }
 
@@ -35,7 +35,9 @@ func (encode Encode) File(t *testing.T, text string) string {
 func (encode Encode) Copy(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	require.NoError(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return encode.File(t, string(text))
 }
 
