@@ -89,9 +89,9 @@ quick_start() {
 	! on 23 bash -c "$(block $manual exec)" 2>/dev/null || fail "the quick start succeeds without the certificate"
 	on 23 test ! -e /etc/systemd/system/etcd.service || fail "the quick start continues without the certificate"
 	cp "$dir"/source/tls.{crt,key} "$dir/23/tree/srv/etcdinit/"
-	sh_on 21 "$(sed -n 's/.*`\(etcdinit discover [^`]*\)`.*/\1/p' $manual)"
-	sed 's/192\.0\.2\.2/192.0.2.1/' "$dir/last" | diff - <(sed -n '/^   SELF /,/etcd-3/s/^   //p' $manual) || fail "the quick start shows another output of discover"
 	set_up exec $manual
+	sh_on 21 'etcdinit discover 2>/dev/null'
+	sed 's/192\.0\.2\.2/192.0.2.1/' "$dir/last" | diff - <(sed -n '/^SELF /,/etcd-3/p' $manual) || fail "the quick start shows another output of discover"
 	closed_to_strangers 21 "$dir/source"
 }
 
