@@ -39,7 +39,8 @@ func runWarning(c *kube.Cluster, b *podspec.BackupJob) string {
 	advice := " To see the cause, run " + c.CommandLine("snapshot", "save") + "."
 	switch {
 	case isSuspended(b):
-		return "The CronJob " + name + " is suspended, so it saves no snapshots. " + lastSuccess + " Resume it; with the chart, set backup.suspend=false."
+		return "The CronJob " + name + " is suspended, so it saves no snapshots. " + lastSuccess +
+			" Resume it; with the chart, set backup.suspend=false."
 	case status.LastScheduleTime == nil, status.LastSuccessfulTime != nil && !status.LastSuccessfulTime.Before(status.LastScheduleTime):
 	case len(status.Active) == 0:
 		return "The latest run of the CronJob " + name + " has failed. " + lastSuccess + advice
