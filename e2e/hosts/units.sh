@@ -62,17 +62,19 @@ with_debian() {
 	give_up_with_oneshot
 }
 
-# outdated_list: the page's command shows the warning and its fix, until the list is corrected.
+# outdated_list: with the automatic restore, the page's command shows the warning and its fix, until the list is corrected.
 outdated_list() {
 	local n=${machines[0]} fix='set initial-cluster to'
+	sh_on "$n" "$(block docs/backup.md automatic)"
 	sh_on "$n" "sed -i.current '/^ETCD_INITIAL_CLUSTER=/s/192.0.2.13/192.0.2.99/' /etc/default/etcd; systemctl restart etcd"
 	until_ok 30 "the warning of the outdated list" shows "$n" forecast "$fix"
 	sh_on "$n" "$(alert_command EtcdinitDiskLossRisk)"
 	saw "$fix"
 	sh_on "$n" 'mv /etc/default/etcd.current /etc/default/etcd; systemctl restart etcd'
 	healthy
-	forecast "$n"
+	until_ok 30 "the forecast of the restore" shows "$n" forecast 'restore from /var/backups/etcd/snapshots/ with 3 members'
 	! shows "$n" forecast "$fix" >/dev/null || fail "the page shows the warning of an earlier start"
+	sh_on "$n" "$(block docs/clients.md manual-restore)"
 	step "$kind: an outdated list is reported"
 }
 
