@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	core "k8s.io/api/core/v1"
@@ -117,5 +118,36 @@ func TestReplaceFreesUnboundClaimFromItsNode(t *testing.T) {
 		assert.Contains(t, w.succeeds("status"), "has no volume yet, and is tied to the node full")
 		w.succeeds("replace etcd-1 --yes")
 		w.wantHealthy(oldCluster, clusterRevision)
+	})
+}
+
+// The data may be on the host, and the only PVC may hold snapshots.
+func TestOnlyClaimBesideHostPathNeedsItsName(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.Locked(func() {
+			spec := &w.Set.Spec.Template.Spec
+			spec.Volumes = []core.Volume{{Name: "host", VolumeSource: core.VolumeSource{HostPath: &core.HostPathVolumeSource{}}}}
+			spec.InitContainers[0].VolumeMounts = append(spec.InitContainers[0].VolumeMounts, core.VolumeMount{Name: "host", MountPath: "/host"})
+			withArgument("--config-file=/etc/etcd.yaml")(&spec.InitContainers[0])
+		})
+		time.Sleep(time.Minute)
+		assert.Contains(t, w.fails("replace etcd-1 --yes"), "Type the names of the PVCs")
+		assert.Empty(t, w.deletedClaims())
+	})
+}
+
+func TestRestartAsksAboutTerminatingClaimForSnapshots(t *testing.T) {
+	t.Parallel()
+	const question = "completes the deletion of its PVC snapshots-etcd-0"
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mountClaim("snapshots", "/snapshots", nil /* edit */)
+		w.Locked(func() { w.Claims["snapshots-etcd-0"].DeletionTimestamp = new(meta.Now()) })
+		assert.Contains(t, w.fails("replace etcd-0 --yes"), question)
+		w.wantNoChange()
+
+		w.loseQuorum()
+		assert.Contains(t, w.fails("recover --yes"), question)
+		assert.Contains(t, w.succeeds("recover --yes", "snapshots-etcd-0"), "Recovered cluster c1", "etcd-0 still has its data")
 	})
 }

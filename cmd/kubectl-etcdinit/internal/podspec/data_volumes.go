@@ -19,10 +19,10 @@ func (s *Starter) MountedClaims(set *apps.StatefulSet) (names []string) {
 	return names
 }
 
-// DataVolumes returns the names of the volumes that hold the member's database and WAL. It returns nil if the starter mounts
-// several PVCs, and the pod's spec does not show which of them these are.
+// DataVolumes returns the names of the volumes that hold the member's database and WAL. It returns nil if several
+// volumes could, and the pod's spec does not show which.
 func (s *Starter) DataVolumes(set *apps.StatefulSet) (names []string) {
-	if mounted := s.MountedClaims(set); len(mounted) == 1 {
+	if mounted := s.MountedClaims(set); len(mounted) == 1 && !s.mountsOtherStorage(set) {
 		return mounted
 	}
 	dataDir, knowsData := s.etcdDir("data-dir", "ETCD_DATA_DIR")
@@ -42,6 +42,14 @@ func (s *Starter) DataVolumes(set *apps.StatefulSet) (names []string) {
 		names = append(names, mount.Name)
 	}
 	return names
+}
+
+// mountsOtherStorage reports whether the starter can write to lasting storage that no volumeClaimTemplate provides.
+func (s *Starter) mountsOtherStorage(set *apps.StatefulSet) bool {
+	return slices.ContainsFunc(set.Spec.Template.Spec.Volumes, func(v core.Volume) bool {
+		isWritable := slices.ContainsFunc(s.Container.VolumeMounts, func(m core.VolumeMount) bool { return m.Name == v.Name && !m.ReadOnly })
+		return isWritable && (v.HostPath != nil || v.PersistentVolumeClaim != nil)
+	})
 }
 
 // etcdDir returns the absolute path that a setting of etcd names, or "" if it is not set.

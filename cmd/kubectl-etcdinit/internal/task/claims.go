@@ -43,6 +43,42 @@ func (r *Runner) mayHoldData(pod string, claim *core.PersistentVolumeClaim) bool
 func (r *Runner) ConfirmDeletion(
 	ctx context.Context, q Question, pod string, claims []*core.PersistentVolumeClaim,
 ) ([]*core.PersistentVolumeClaim, error) {
+	chosen, err := r.chooseClaims(ctx, q, pod, claims)
+	if err != nil {
+		return nil, err
+	}
+	terminating, err := r.terminatingClaims(ctx, pod, func(claim *core.PersistentVolumeClaim) bool {
+		return !r.holdsData(pod, claim) && !slices.Contains(kube.ClaimNames(chosen), claim.Name)
+	})
+	if err == nil && len(terminating) > 0 {
+		err = r.Confirm(ctx, terminatingQuestion(pod, terminating, "The PVC may hold the only copy of its files."))
+	}
+	return chosen, err
+}
+
+// terminatingClaims returns those of the pod's matching PVCs whose deletion its restart would complete.
+func (r *Runner) terminatingClaims(
+	ctx context.Context, pod string, matches func(*core.PersistentVolumeClaim) bool,
+) ([]*core.PersistentVolumeClaim, error) {
+	claims, err := r.cluster.ClaimsOf(ctx, pod)
+	if err != nil || !podstate.IsLive(r.cluster.Pod(pod)) {
+		return nil, err
+	}
+	return lists.Filter(lists.Filter(claims, kube.IsTerminating), matches), nil
+}
+
+func terminatingQuestion(pod string, claims []*core.PersistentVolumeClaim, warning string) Question {
+	names := kube.ClaimNames(claims)
+	return Question{
+		Action: "restart " + pod + ", which completes the deletion of its PVC " + strings.Join(names, ", "), Loss: "all data in that PVC",
+		Warnings: []string{warning + " To keep the data, answer no, and set persistentVolumeReclaimPolicy: Retain on its PersistentVolume."},
+		Name:     strings.Join(names, " "), Noun: "PVC",
+	}
+}
+
+func (r *Runner) chooseClaims(
+	ctx context.Context, q Question, pod string, claims []*core.PersistentVolumeClaim,
+) ([]*core.PersistentVolumeClaim, error) {
 	others := lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return !r.holdsData(pod, claim) })
 	if len(others) == 0 {
 		return claims, r.Confirm(ctx, q)
