@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -92,5 +93,15 @@ func TestCancelWithoutProcedure(t *testing.T) {
 		w.loseQuorum()
 		assert.Contains(t, w.succeeds("cancel"), "There is no unfinished restore or recovery")
 		w.wantNoChange()
+	})
+}
+
+func TestCancelJustAfterRestoreIsTooLate(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.succeeds(restoreOldSnapshot)
+		assert.Contains(t, w.fails("cancel"), dataReplaced)
+		withoutLogs := w.refusing("/log", http.StatusInternalServerError, "connection refused")
+		assert.ErrorContains(t, w.runAs(user{send: withoutLogs}, "cancel").err, "not known to remain")
 	})
 }

@@ -70,6 +70,20 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 	return check
 }
 
+// checkRecentTask reports whether the old data remains, as far as pods that still have a removed task can show.
+func (r *Runner) checkRecentTask(ctx context.Context) (dataRemains bool) {
+	recent := r.RecentTask()
+	restored, restoreErr := r.RestoredCluster(ctx, recent)
+	recovered, recoverErr := r.RecoveryResult(ctx, recent)
+	switch {
+	case restored != "" || recovered != nil:
+		return r.reportFate(fateCheck{}, fateReplaced)
+	case restoreErr != nil || recoverErr != nil:
+		return r.reportFate(fateCheck{}, fateUnknown)
+	}
+	return true
+}
+
 // fateSoFar returns what is known before the pods have restarted.
 func (f fateCheck) fateSoFar() dataFate {
 	switch {
