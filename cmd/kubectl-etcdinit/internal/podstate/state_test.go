@@ -154,3 +154,14 @@ func TestStartupProbeDelaysReadiness(t *testing.T) {
 	etcd := core.Container{Command: []string{"etcdinit", "exec", "--", "etcd"}, StartupProbe: &core.Probe{InitialDelaySeconds: 30}}
 	assert.Equal(t, 30*time.Second, ReadinessDelay(&core.Pod{Spec: core.PodSpec{Containers: []core.Container{etcd}}}))
 }
+
+func TestAwaitsVolumesWithoutTheCondition(t *testing.T) {
+	t.Parallel()
+	p := &core.Pod{Status: core.PodStatus{Phase: core.PodPending}}
+	p.UID = "uid"
+	assert.False(t, AwaitsVolumes(p, time.Now()), "it has no node")
+	p.Spec.NodeName = "node"
+	assert.True(t, AwaitsVolumes(p, time.Now()))
+	p.Status.PodIP = "192.0.2.1"
+	assert.False(t, AwaitsVolumes(p, time.Now()))
+}
