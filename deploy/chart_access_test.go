@@ -55,6 +55,14 @@ func printedFlags(refusal error) (lines [][]string) {
 	return lines
 }
 
+// assertAllowsEgress checks that a NetworkPolicy, if there is one, does not cut off sidecars, discovery or a restore.
+func assertAllowsEgress(t *testing.T, all map[string]object) {
+	t.Helper()
+	if policy := all["NetworkPolicy etcd/etcd"]; policy != nil {
+		assert.Contains(t, at(policy, "spec/egress"), object{})
+	}
+}
+
 func TestChartRefusalLeadsOut(t *testing.T) {
 	t.Parallel()
 	subchart := parent(t, "main: {allowInsecure: false}", "main")
@@ -63,11 +71,12 @@ func TestChartRefusalLeadsOut(t *testing.T) {
 		isUpgrade bool
 		wantLines int
 	}{
-		"installation": {dir: "helm", wantLines: 2},
-		"upgrade":      {dir: "helm", isUpgrade: true, wantLines: 2},
-		"subchart":     {dir: subchart, isUpgrade: true, wantLines: 2},
-		"S3 backups":   {dir: "helm", set: withS3, wantLines: 2},
-		"host network": {dir: "helm", set: "hostNetwork=true", wantLines: 1},
+		"installation":  {dir: "helm", wantLines: 2},
+		"upgrade":       {dir: "helm", isUpgrade: true, wantLines: 2},
+		"subchart":      {dir: subchart, isUpgrade: true, wantLines: 2},
+		"S3 backups":    {dir: "helm", set: withS3, wantLines: 2},
+		"load balancer": {dir: "helm", set: "service.type=LoadBalancer", wantLines: 1},
+		"host network":  {dir: "helm", set: "hostNetwork=true", wantLines: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -81,8 +90,9 @@ func TestChartRefusalLeadsOut(t *testing.T) {
 					require.Equal(t, "--reset-then-reuse-values", flags[0])
 					flags = flags[1:]
 				}
-				_, err = templateAsGiven(t, "etcd", tt.dir, slices.Concat(command, flags)...)
-				assert.NoError(t, err, flags)
+				all, pasteErr := templateAsGiven(t, "etcd", tt.dir, slices.Concat(command, flags)...)
+				require.NoError(t, pasteErr, flags)
+				assertAllowsEgress(t, all)
 			}
 		})
 	}
@@ -116,6 +126,7 @@ func TestChartAndKustomizeQuickStartsAdmitTheirNamespace(t *testing.T) {
 	}
 	withHelm, err := templateAsGiven(t, "etcd", "helm", "-f", lastPath("helm"))
 	require.NoError(t, err)
+	assertAllowsEgress(t, withHelm)
 	withKustomize := kustomize(t, lastPath("kustomize"))
 
 	everyPod := object{}
@@ -129,8 +140,9 @@ func TestChartAndKustomizeQuickStartsAdmitTheirNamespace(t *testing.T) {
 func TestChartPageValuesCloseThePorts(t *testing.T) {
 	t.Parallel()
 	for page, block := range map[string]string{"helm/README.md": "auth-values", "helm/BITNAMI.md": "takeover-values"} {
-		_, err := templateAsGiven(t, "etcd", "helm", "-f", valuesFile(t, parse(t, pagetest.Read(t, page).Block(block))))
-		assert.NoError(t, err, page)
+		all, err := templateAsGiven(t, "etcd", "helm", "-f", valuesFile(t, parse(t, pagetest.Read(t, page).Block(block))))
+		require.NoError(t, err, page)
+		assertAllowsEgress(t, all)
 	}
 }
 
