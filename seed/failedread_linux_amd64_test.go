@@ -275,13 +275,13 @@ func TestFailedReadsOfFinishRecovery(t *testing.T) {
 	ci.AlsoIn(ci.Crash)
 	short(t)
 	all := ci.In(ci.Crash)
-	sc := scenario{layout: 1, do: stepSettle}
+	sc := scenario{layout: 1, do: stepFinish}
 	run := sc.arrange(t)
 	run.Reads = true
 	calls := trace(t, run.helper, run.root, action{}).calls
 	lastLookup := ""
 	for _, c := range calls {
-		if c.nr == unix.SYS_NEWFSTATAT && strings.HasSuffix(c.path, rebirthDir+"/"+firstSegment) {
+		if c.nr == unix.SYS_NEWFSTATAT && strings.HasSuffix(c.path, recoveryDir+"/"+firstSegment) {
 			lastLookup = c.key
 		}
 	}
@@ -298,7 +298,7 @@ func TestFailedReadsOfFinishRecovery(t *testing.T) {
 			require.True(t, got.hit, "the call was never made")
 			// A lock that cannot be verified counts as held, which is retried too.
 			assert.Contains(t, []int{0, 10 + int(seed.Write), 10 + int(seed.Busy)}, got.status, got.stderr)
-			settles(t, run.Spec, run.old)
+			finishesRecovery(t, run.Spec, run.old)
 		})
 	}
 }
