@@ -27,7 +27,10 @@ var pageGroups = []pageGroup{
 	{[]string{"docs/hosts/README.md"}, []string{"e2e/manual_readme_test.go", "e2e/hosts/run.sh", "e2e/hosts/units.sh"}},
 	{[]string{"docs/hosts/kubeadm.md", "docs/recovery-kubeadm.md"}, []string{"e2e/hosts/*.sh"}},
 	{[]string{"docs/operations.md"}, []string{"e2e/manual_tasks_*", "e2e/manual_admin_test.go", "e2e/manual_peer_tls_test.go"}},
-	{[]string{"docs/backup.md", "docs/recovery.md"}, []string{"e2e/manual_tasks_*", "e2e/rescue_test.go", "e2e/systemd/production.sh"}},
+	{
+		[]string{"docs/backup.md", "docs/recovery.md"},
+		[]string{"e2e/manual_tasks_*", "e2e/manual_setups_test.go", "e2e/rescue_test.go", "e2e/systemd/production.sh"},
+	},
 	{[]string{"docs/operations-kubernetes.md", "docs/recovery-kubernetes.md"}, []string{"e2e/kubernetes/*_test.go"}},
 	{[]string{"docs/troubleshooting.md"}, []string{"e2e/manual_troubleshooting_test.go", "e2e/kubernetes/base_test.go"}},
 	{[]string{"docs/clients.md"}, []string{"e2e/manual_*", "e2e/clients/*_test.go"}},
