@@ -26,7 +26,7 @@ const (
 	readinessDelay = 30 * time.Second
 	// noDelay and noDelayPatch remove that delay from the chart and from a kustomization. They are for
 	// tests without a DNS cache.
-	noDelay      = " --set readinessInitialDelaySeconds=0"
+	noDelay      = " --set readinessInitialDelaySeconds=0,minReadySeconds=0"
 	noDelayPatch = `patches:
 - target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}
   patch: '[{"op": "add", "path": "/spec/template/spec/containers/0/readinessProbe/initialDelaySeconds", "value": 0}]'

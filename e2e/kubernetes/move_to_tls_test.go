@@ -21,7 +21,7 @@ func writeProductionValues(t *testing.T, s3Endpoint string) {
 	values = edit(t, values, "region: .*", "region: us-east-1\n    endpoint: "+s3Endpoint)
 	values = edit(t, values, "(?s)\npodMonitor:.*", "")
 	values = edit(t, values, "# restoreSnapshot:", "restoreSnapshot:")
-	values += "\nreadinessInitialDelaySeconds: 0"
+	values += "\nreadinessInitialDelaySeconds: 0\nminReadySeconds: 0"
 	must(t, "cat >production.yaml <<'END'\n%s\nEND", values)
 	t.Cleanup(func() { must(t, "rm production.yaml") })
 }
@@ -108,7 +108,7 @@ func moveToTLS(t *testing.T, readme *page, before memberList) {
 	snapshot := snapshotName(t, zsh.succeeds(t, save))
 	zsh.succeeds(t, readme.block(t, "move-install"))
 	o := newOperator(t, &client{ns: ns})
-	term := startInTerminal(t, readme.block(t, "move-restore"))
+	term := startInTerminal(t, edit(t, readme.block(t, "move-restore"), "NAMESPACE", ns))
 	require.Contains(t, term.answer(t, snapshotPrompt, snapshot), snapshot)
 	o.confirm(t, term)
 	o.awaitFinish(t, term)

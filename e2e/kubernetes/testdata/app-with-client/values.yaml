@@ -2,6 +2,7 @@ clientReplicas: 1
 etcd:
   allowInsecure: true
   readinessInitialDelaySeconds: 0
+  minReadySeconds: 0
   backup:
     enabled: true
     existingClaim: backups
