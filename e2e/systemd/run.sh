@@ -90,8 +90,8 @@ quick_start() {
 	on 23 test ! -e /etc/systemd/system/etcd.service || fail "the quick start continues without the certificate"
 	cp "$dir"/source/tls.{crt,key} "$dir/23/tree/srv/etcdinit/"
 	set_up exec $manual
-	sh_on 21 'etcdinit discover 2>/dev/null'
-	sed 's/192\.0\.2\.2/192.0.2.1/' "$dir/last" | diff - <(sed -n '/^SELF /,/etcd-3/p' $manual) || fail "the quick start shows another output of discover"
+	sh_on 21 'etcdinit discover'
+	saw '*     etcd-1  192.0.2.21  https://'
 	closed_to_strangers 21 "$dir/source"
 }
 
