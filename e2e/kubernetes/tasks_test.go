@@ -73,6 +73,7 @@ func (o *operator) renewCertificates(t *testing.T) {
 	before := pods(t, o.ns)
 	old := productionCertificate(t)
 	renew := pagetest.Read(t, filepath.Join(source, "docs/operations.md")).Block("renew")
+	renew = edit(t, renew, `-days \d+`, o.manual.code(t, "Renew certificates", "-days "))
 	o.refusesWrongCertificates(t)
 	must(t, "cd etcd-secrets\n%s", renew)
 	zsh.succeeds(t, "cd etcd-secrets\n"+o.script(t, "update-secret"))
