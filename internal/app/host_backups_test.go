@@ -55,7 +55,9 @@ func (h *backupHost) source() string { return "--discovery=static:?peer=a=" + h.
 // start runs init with the host's configuration file. A later flag overrides an earlier one.
 func (h *backupHost) start(environ []string, status exit.Status, want string, more ...string) string {
 	h.t.Helper()
-	args := []string{"init", "--config-file=" + filepath.Join(h.etc, "etcd.yaml"), "--config-out=" + filepath.Join(h.root, "out.yaml"), h.source()}
+	args := []string{
+		"init", "--config-file=" + filepath.Join(h.etc, "etcd.yaml"), "--config-out=" + filepath.Join(h.root, "out.yaml"), h.source(),
+	}
 	return runWith(h.t, h.etc, environ, status, want, slices.Concat(args, more)...)
 }
 
