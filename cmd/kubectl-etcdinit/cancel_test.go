@@ -96,12 +96,36 @@ func TestCancelWithoutProcedure(t *testing.T) {
 	})
 }
 
-func TestCancelJustAfterRestoreIsTooLate(t *testing.T) {
+func TestCancelAfterRestoreFails(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int32{1, 3} {
+		inWorldOf(t, members, func(t *testing.T, w *world) {
+			w.succeeds(restoreOldSnapshot)
+			assert.Contains(t, w.fails("cancel"), dataUnknown)
+			w.wantHealthy("c2", snapshotRevision)
+			assert.Contains(t, w.fails("cancel"), dataUnknown, "after the rollout")
+		})
+	}
+}
+
+func TestRepeatedCancelStillFails(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		w.succeeds(restoreOldSnapshot)
-		assert.Contains(t, w.fails("cancel"), dataReplaced)
-		withoutLogs := w.refusing("/log", http.StatusInternalServerError, "connection refused")
-		assert.ErrorContains(t, w.runAs(user{send: withoutLogs}, "cancel").err, "not known to remain")
+		stuckRestore(w)
+		w.OnEvent("template: ", func() { w.SeedAll(volume{Cluster: w.NewClusterID(), Revision: snapshotRevision}) })
+		w.fails("cancel")
+		assert.Contains(t, w.fails("cancel"), dataUnknown)
+	})
+}
+
+func TestCancelAfterDryRun(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.killOnEvent("recover --yes", "template: recover")
+		w.succeeds("cancel")
+		w.succeeds("cancel")
+		withoutHistory := w.refusing("/controllerrevisions", http.StatusInternalServerError, "connection refused")
+		assert.ErrorContains(t, w.runAs(user{send: withoutHistory}, "cancel").err, "cannot read the StatefulSet's history")
 	})
 }

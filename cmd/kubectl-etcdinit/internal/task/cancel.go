@@ -47,7 +47,7 @@ func (r *Runner) cancel(ctx context.Context, unfinished podspec.Task) (dataRemai
 	}
 	if !unfinished.Exists() && !slices.ContainsFunc(r.cluster.Pods, podstate.NeedsCancel) {
 		r.user.Say("There is no unfinished restore or recovery.")
-		return r.checkRecentTask(ctx), nil
+		return r.checkPreviousTask(ctx)
 	}
 	if err := r.cluster.CheckPermissions(ctx, kube.TaskPermissions()); err != nil {
 		return false, err

@@ -70,18 +70,18 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 	return check
 }
 
-// checkRecentTask reports whether the old data remains, as far as pods that still have a removed task can show.
-func (r *Runner) checkRecentTask(ctx context.Context) (dataRemains bool) {
-	recent := r.RecentTask()
-	restored, restoreErr := r.RestoredCluster(ctx, recent)
-	recovered, recoverErr := r.RecoveryResult(ctx, recent)
+// checkPreviousTask reports whether no task in the StatefulSet's history could have replaced the data. The history does not show
+// whether a task was finished or cancelled, and a cancel that was interrupted or came too late leaves no other trace.
+func (r *Runner) checkPreviousTask(ctx context.Context) (dataRemains bool, err error) {
+	previous, err := r.cluster.PreviousTask(ctx)
 	switch {
-	case restored != "" || recovered != nil:
-		return r.reportFate(fateCheck{}, fateReplaced)
-	case restoreErr != nil || recoverErr != nil:
-		return r.reportFate(fateCheck{}, fateUnknown)
+	case err != nil:
+		return false, err
+	case !previous.Exists(), previous.IsDryRun():
+		return true, nil
 	}
-	return true
+	r.user.Say("An earlier %s was finished or cancelled.", previous.Command())
+	return r.reportFate(fateCheck{}, fateUnknown), nil
 }
 
 // fateSoFar returns what is known before the pods have restarted.
