@@ -151,3 +151,15 @@ func TestRestartAsksAboutTerminatingClaimForSnapshots(t *testing.T) {
 		assert.Contains(t, w.succeeds("recover --yes", "snapshots-etcd-0"), "Recovered cluster c1", "etcd-0 still has its data")
 	})
 }
+
+// The user leaves out the name of the PVC with the data, but an interrupted command has already deleted that PVC.
+func TestReplaceAsksAboutTerminatingClaimThatWasLeftOut(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mountClaim("snapshots", "/snapshots", nil /* edit */)
+		w.powerOff("etcd-1")
+		w.Locked(func() { w.Claims["data-etcd-1"].DeletionTimestamp = new(meta.Now()) })
+		assert.Contains(t, w.run("replace etcd-1", "snapshots-etcd-1", "no").text, "completes the deletion of its PVC data-etcd-1")
+		w.wantNoChange()
+	})
+}

@@ -48,7 +48,7 @@ func (r *Runner) ConfirmDeletion(
 		return nil, err
 	}
 	terminating, err := r.terminatingClaims(ctx, pod, func(claim *core.PersistentVolumeClaim) bool {
-		return !r.holdsData(pod, claim) && !slices.Contains(kube.ClaimNames(chosen), claim.Name)
+		return !slices.Contains(kube.ClaimNames(chosen), claim.Name)
 	})
 	if err == nil && len(terminating) > 0 {
 		err = r.Confirm(ctx, terminatingQuestion(pod, terminating, "The PVC may hold the only copy of its files."))
