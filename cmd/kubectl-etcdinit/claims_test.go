@@ -163,3 +163,13 @@ func TestReplaceAsksAboutTerminatingClaimThatWasLeftOut(t *testing.T) {
 		w.wantNoChange()
 	})
 }
+
+func TestReplaceListsClaimWhosePlaceIsUnknown(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.mountClaim("snapshots", "/snapshots", nil /* edit */)
+		w.denyNodes()
+		w.loseNodes("etcd-1")
+		assert.Contains(t, w.succeeds("replace etcd-1", "data-etcd-1 snapshots-etcd-1"), "may tie etcd-1 to a lost node")
+	})
+}

@@ -15,8 +15,10 @@ import (
 // so it is the same whether their node is dead or only cordoned.
 type Location struct {
 	Text string // full sentences
-	// MayBeLost is set if the volumes' node is not alive, or if the user is not allowed to find out.
-	MayBeLost bool
+	// SeemsLost is set if a volume is gone, or is known to be on a node that is not alive.
+	SeemsLost bool
+	// IsHidden is set if the user is not allowed to find out.
+	IsHidden bool
 }
 
 // LocateVolumes describes the first of the PVCs that cannot be reached, or else the last one.
@@ -31,14 +33,14 @@ func LocateVolumes(ctx context.Context, c *kube.Cluster, claims []*core.Persiste
 		place, err := c.PlacementOf(ctx, claim)
 		switch {
 		case apierrors.IsForbidden(err):
-			return Location{MayBeLost: true, Text: "A node that is only cordoned, tainted or full looks the same. So does " +
+			return Location{IsHidden: true, Text: "A node that is only cordoned, tainted or full looks the same. So does " +
 				"a network disk that a new node could attach, or a restore whose backup PVC is tied to another node. " +
 				"You may not read volumes and nodes, so ask an administrator for the Node Affinity in " +
 				c.Kubectl("describe", "pv", claim.Spec.VolumeName) + ", and for the state of that node."}
 		case err != nil:
 			return Location{Text: "Cannot find the node of its volume: " + console.OneLine(err.Error()) + "."}
 		case !place.IsReachable():
-			return Location{MayBeLost: !place.IsZonal(), Text: place.String()}
+			return Location{SeemsLost: !place.IsZonal(), Text: place.String()}
 		}
 		location.Text = place.String()
 	}

@@ -25,8 +25,13 @@ func (r *Runner) InspectClaims(ctx context.Context, pod string) ([]*core.Persist
 	state := r.cluster.StateOf(ctx, r.cluster.Pod(pod))
 	lacksNode := state == podstate.Unschedulable || state == podstate.Unreachable
 	return lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool {
-		return r.mayHoldData(pod, claim) || lacksNode && inspect.LocateVolumes(ctx, r.cluster, []*core.PersistentVolumeClaim{claim}).MayBeLost
+		return r.mayHoldData(pod, claim) || lacksNode && r.mayBeLost(ctx, claim)
 	}), disks[0], err
+}
+
+func (r *Runner) mayBeLost(ctx context.Context, claim *core.PersistentVolumeClaim) bool {
+	location := inspect.LocateVolumes(ctx, r.cluster, []*core.PersistentVolumeClaim{claim})
+	return location.SeemsLost || location.IsHidden
 }
 
 // holdsData reports whether the pod's PVC is known to hold the member's database or WAL.

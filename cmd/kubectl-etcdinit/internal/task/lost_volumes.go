@@ -62,7 +62,7 @@ func (r *Runner) checkVolumeSeemsLost(ctx context.Context, pod string) error {
 		return err
 	}
 	claims = lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return r.mayHoldData(pod, claim) })
-	if location := inspect.LocateVolumes(ctx, r.cluster, claims); !location.MayBeLost {
+	if location := inspect.LocateVolumes(ctx, r.cluster, claims); !location.SeemsLost {
 		return errors.New(strings.TrimSuffix(location.Text, "."))
 	}
 	return nil
