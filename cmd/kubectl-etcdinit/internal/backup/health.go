@@ -53,9 +53,13 @@ func runWarning(c *kube.Cluster, b *podspec.BackupJob) string {
 
 // keyWarning returns "" unless the CronJob encrypts and lacks the private key, which restore takes from it.
 func keyWarning(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) string {
-	recipient := strings.TrimSpace(readJobSetting(ctx, c, b, "age-recipient"))
-	encrypts := recipient != "none" && (recipient != "" || readJobSetting(ctx, c, b, "age-recipients-file") != "")
-	if !encrypts || readJobSetting(ctx, c, b, "age-identity-file") != "" {
+	imported := readEnvFrom(ctx, c, b.Container())
+	setting := func(flag string) string {
+		return cmp.Or(readJobSetting(ctx, c, b, flag), imported[podspec.VariableOf(flag)])
+	}
+	recipient := strings.TrimSpace(setting("age-recipient"))
+	encrypts := recipient != "none" && (recipient != "" || setting("age-recipients-file") != "")
+	if !encrypts || setting("age-identity-file") != "" {
 		return ""
 	}
 	return "The CronJob " + b.CronJob.Name + " encrypts the snapshots, but has no private key, so restore could not read them. " +

@@ -43,6 +43,29 @@ func readVariable(ctx context.Context, c *kube.Cluster, container *core.Containe
 	return resolvedVariable{value: value, isSet: isSet, configMap: configMap.Data}, nil
 }
 
+// readEnvFrom returns the variables that a container imports with envFrom. It skips the sources that it cannot read, because
+// no procedure needs that permission. The values include credentials, and must not be printed.
+func readEnvFrom(ctx context.Context, c *kube.Cluster, container *core.Container) map[string]string {
+	variables := map[string]string{}
+	for _, source := range container.EnvFrom {
+		if source.ConfigMapRef != nil {
+			if configMap, err := c.ConfigMap(ctx, source.ConfigMapRef.Name); err == nil {
+				for key, value := range configMap.Data {
+					variables[source.Prefix+key] = value
+				}
+			}
+		}
+		if source.SecretRef != nil {
+			if secret, err := c.Secret(ctx, source.SecretRef.Name); err == nil {
+				for key, value := range secret.Data {
+					variables[source.Prefix+key] = string(value)
+				}
+			}
+		}
+	}
+	return variables
+}
+
 // readJobSetting returns the value of a flag of the backup job, "" if it is not set, or "unknown".
 func readJobSetting(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob, flag string) string {
 	if value := podspec.FlagValue(b.Args, flag); value != "" {

@@ -33,6 +33,11 @@ func (c *Cluster) ConfigMap(ctx context.Context, name string) (*core.ConfigMap, 
 	return c.client.CoreV1().ConfigMaps(c.Set.Namespace).Get(ctx, name, meta.GetOptions{})
 }
 
+// Secret returns a Secret from which a job takes its settings.
+func (c *Cluster) Secret(ctx context.Context, name string) (*core.Secret, error) {
+	return c.client.CoreV1().Secrets(c.Set.Namespace).Get(ctx, name, meta.GetOptions{})
+}
+
 // RunJob runs one of the CronJob's pods with other arguments. A failure of etcdinit is in the output's status.
 func (c *Cluster) RunJob(ctx context.Context, j *podspec.Job, args ...string) (output.Log, error) {
 	template := j.Template().DeepCopy()

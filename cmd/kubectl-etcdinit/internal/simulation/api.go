@@ -96,6 +96,10 @@ func (w *Cluster) serve(request *http.Request, path []string, body []byte) (code
 		if i := slices.IndexFunc(w.ConfigMaps, func(c core.ConfigMap) bool { return c.Name == name }); i >= 0 {
 			return http.StatusOK, &w.ConfigMaps[i]
 		}
+	case "GET secrets":
+		if i := slices.IndexFunc(w.Secrets, func(s core.Secret) bool { return s.Name == name }); i >= 0 {
+			return http.StatusOK, &w.Secrets[i]
+		}
 	case "GET persistentvolumeclaims", "DELETE persistentvolumeclaims":
 		return w.serveClaim(request.Method, name, body)
 	case "POST pods":
