@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,16 +83,23 @@ func (c *cluster) staysIn(h *lab.Host, want state) {
 	c.wantDisk(h, want)
 }
 
-// held starts an agent that is stopped for a minute at its first call of a system call.
+// held starts an agent that is stopped for a minute at its first call of a system call, and waits for that call.
 func (c *cluster) held(h *lab.Host, call string) *lab.Proc {
 	c.t.Helper()
-	return c.traced(h, call, "delay_enter=60000000:when=1")
+	proc := c.traced(h, call, "delay_enter=60000000:when=1")
+	c.Eventually(h.Name+" calls "+call, time.Minute, func() error {
+		if !strings.Contains(proc.Log(), call+"(") {
+			return errors.New("the tracer has not logged it")
+		}
+		return nil
+	})
+	return proc
 }
 
 // traced starts an agent under a tracer that injects a fault into a system call.
 func (c *cluster) traced(h *lab.Host, call, fault string, more ...string) *lab.Proc {
 	c.t.Helper()
-	args := append([]string{"-f", "-qq", "-o", "/dev/null", "-e", "trace=" + call, "-e", "inject=" + call + ":" + fault}, more...)
+	args := append([]string{"-f", "-qq", "-e", "signal=none", "-e", "trace=" + call, "-e", "inject=" + call + ":" + fault}, more...)
 	return h.Start("/usr/bin/strace", append(append(args, etcdinit), c.barrierArgs()...)...)
 }
 
