@@ -76,6 +76,7 @@ func TestChartRefusalLeadsOut(t *testing.T) {
 		"subchart":      {dir: subchart, isUpgrade: true, wantLines: 2},
 		"S3 backups":    {dir: "helm", set: withS3, wantLines: 2},
 		"load balancer": {dir: "helm", set: "service.type=LoadBalancer", wantLines: 1},
+		"sidecar":       {dir: "helm", set: "extraContainers[0].name=proxy,extraContainers[0].image=proxy", wantLines: 1},
 		"host network":  {dir: "helm", set: "hostNetwork=true", wantLines: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
