@@ -78,14 +78,16 @@ func (p *patroni) awaitSynchronousWrite() {
 
 // crashWithUnsentWAL lets the primary write WAL that no replica receives, cuts its power, and waits for the failover.
 func (p *patroni) crashWithUnsentWAL(primary *lab.Host) {
-	for _, h := range p.nodesExcept(primary) {
+	// If the primary could still report its WAL position to etcd, the replicas would lag too far to take over.
+	others := slices.Concat(p.nodesExcept(primary), p.hosts)
+	for _, h := range others {
 		h.Drop(primary)
 	}
 	result := p.query(primary, "SELECT pg_logical_emit_message(false, 'unsent', ''), pg_switch_wal() FROM generate_series(1, 3)")
 	require.Zero(p.t, result.Status, result.Stderr)
 	p.powerOff(primary)
 	p.awaitWrite()
-	for _, h := range p.nodesExcept(primary) {
+	for _, h := range others {
 		h.Heal()
 	}
 }
