@@ -70,7 +70,7 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 	return check
 }
 
-// checkPreviousTask reports whether no task in the StatefulSet's history could have replaced the data. The history does not show
+// checkPreviousTask reports whether the StatefulSet's history has no task, or the latest one is a dry run. The history does not show
 // whether a task was finished or cancelled, and a cancel that was interrupted or came too late leaves no other trace.
 func (r *Runner) checkPreviousTask(ctx context.Context) (dataRemains bool, err error) {
 	previous, err := r.cluster.PreviousTask(ctx)
