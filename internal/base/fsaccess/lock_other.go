@@ -9,3 +9,6 @@ func Idle(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
+
+// TryLock returns true, because files are not locked on this platform.
+func TryLock(*os.File) bool { return true }

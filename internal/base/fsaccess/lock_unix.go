@@ -19,3 +19,9 @@ func Idle(path string) bool {
 	defer f.Close()
 	return !errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
+
+// TryLock takes an exclusive lock that lasts until f is closed. It returns false only if the file is already locked,
+// so it returns true on a file system without locks.
+func TryLock(f *os.File) bool {
+	return !errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
