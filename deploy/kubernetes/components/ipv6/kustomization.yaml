@@ -1,4 +1,4 @@
-# Use this component if your pods have only IPv6 addresses.
+# Use this component if your pods have only IPv6 addresses. Its etcd.yaml has no TLS, so for IPv6 with TLS, use the Helm chart.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:
@@ -11,5 +11,9 @@ patches:
   patch: |
     - {op: add, path: /spec/ipFamilyPolicy, value: SingleStack}
     - {op: add, path: /spec/ipFamilies, value: [IPv6]}
+# Fail instead of replacing an etcd.yaml that has TLS. kustomize prints the path, which does not exist.
+- target: {kind: StatefulSet, annotationSelector: etcdinit-tls}
+  patch: |
+    - {op: remove, path: /The ipv6 component would turn TLS off. For IPv6 with TLS use the Helm chart}
 transformers:
 - ../../parameters

@@ -1,6 +1,6 @@
 # This component enables TLS for peers and clients. It requires a cert-manager Issuer named etcd in the
 # namespace, and cert-manager then creates the etcd-tls Secret from the Certificate. Without cert-manager,
-# create that Secret yourself, and delete the Certificate with the patch under "TLS" in deploy/kubernetes/README.md.
+# use ../../overlays/secret.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
