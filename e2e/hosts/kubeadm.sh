@@ -5,6 +5,7 @@
 # shellcheck disable=SC2154,SC2034 # run.sh and lab.sh share their variables
 
 kubernetes_version='' pause_image='' # build_images sets them
+declare -A manifests # machine → its manifest before a loss
 
 name_of() { echo "cp-$(($1 - 40))"; }
 peer_of() { echo "$(name_of "$1")=https://192.0.2.$1:2380"; }
@@ -92,8 +93,8 @@ setsid -f containerd -c /srv/containerd.toml >/srv/containerd.log 2>&1'
 	for image in pause "${@:2}"; do sh_on "$1" 'ctr -n k8s.io images import -' <"$dir/images/$image.tar"; done
 }
 
-# start_kubelet N: a kubelet that needs no API server.
-start_kubelet() {
+# add_kubelet N: a kubelet that needs no API server. It is not started.
+add_kubelet() {
 	prepare_node "$1" etcd
 	{
 		kubelet_settings
@@ -103,8 +104,10 @@ start_kubelet() {
 		[Service]
 		ExecStart=/usr/bin/kubelet -v=2 --config /srv/kubelet.yaml --hostname-override $(name_of "$1") \$API_FLAG
 		StandardOutput=truncate:/srv/kubelet.log
+		[Install]
+		WantedBy=multi-user.target
 	END
-	sh_on "$1" 'systemctl daemon-reload; systemctl start kubelet'
+	sh_on "$1" 'systemctl daemon-reload'
 }
 
 # boot_without_api N...: boot them with kubelets that wait for their node's API server, as kubeadm's do. None runs.
@@ -213,27 +216,143 @@ rewritten() {
 	healthy
 }
 
-# all_disks KEY: the nodes wait with empty disks, until the page's commands restore the newest snapshot.
-all_disks() {
-	local n id newest
+# before_the_loss KEY: save a snapshot with this key, and make a write that it lacks. It sets $snapshot, $old_cluster and $manifests.
+before_the_loss() {
+	local n
 	save "$1"
-	newest=$(basename -a "$dir"/shared/snapshots/etcd-* | tail -n 1)
-	id=$(cluster_id "${machines[0]}")
+	sh_on "${machines[0]}" 'etcdinit snapshot status'
+	snapshot=$(awk '$1 == "snapshot" { print $2 }' "$dir/last")
+	put discarded
+	old_cluster=$(cluster_id "${machines[0]}")
+	for n in "${machines[@]}"; do manifests[$n]=$(cat "$dir/$n/tree/etc/kubernetes/manifests/etcd.yaml"); done
+}
+
+# restore_on_hosts [SNAPSHOT [FLAG]]: the page's restore on all machines, with this value and this flag. Each logs $snapshot.
+restore_on_hosts() {
+	local restore
+	restore=$(commands restore)
+	[ -z "${1-}" ] || restore=$(sed "s|^SNAPSHOT=.*|SNAPSHOT=$1|" <<<"$restore")
+	sh_every "${restore/etcdinit init/etcdinit init${2:+ $2}}"
+	[ "$(grep -cF "the cluster starts with the content of the snapshot $snapshot" "$dir/last")" -ge ${#machines[@]} ] ||
+		{ cat "$dir/last" >&2; fail "not every machine has restored $snapshot"; }
+}
+
+# restored KEY: the page's verification. A new cluster serves the snapshot's data, and no manifest has changed.
+restored() {
+	local n
+	for n in "${machines[@]}"; do
+		voters "$n" ${#machines[@]}
+		[ "$(cat "$dir/$n/tree/etc/kubernetes/manifests/etcd.yaml")" = "${manifests[$n]}" ] || fail "the manifest of machine $n has changed"
+	done
+	has "$1"
+	[ -z "$(ctl "$n" get discarded)" ] || fail "the write after the snapshot is back"
+	[ "$(cluster_id "$n")" != "$old_cluster" ] || fail "the restored cluster has the old ID"
+	sh_on "$n" 'etcdinit snapshot save'
+}
+
+# stop_on_root_disks: the first step of the restore, without its line for a separate volume.
+stop_on_root_disks() { sh_every "$(commands restore-stop | head -n 1)"; }
+
+# new_volumes: every machine gets an empty data volume.
+new_volumes() { sh_every 'mkdir -p /var/lib/etcd; mount -t tmpfs volume /var/lib/etcd'; }
+
+# all_disks KEY [FILE]: the nodes wait with empty disks, until the page's commands restore the newest snapshot, or its copy in FILE.
+all_disks() {
+	local n
+	before_the_loss "$1"
+	if [ -n "${2-}" ]; then
+		sh_every "cp $snapshot $2"
+		snapshot=$2
+	fi
 	stop_pods "${machines[@]}"
 	sh_every 'find /var/lib/etcd -mindepth 1 -delete; rm -f /var/log/pods/*/etcd/*.log; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	for n in "${machines[@]}"; do until_ok 120 "the wait for the reader on machine $n" shows "$n" log manual://; done
 	sh_every 'test ! -e /var/lib/etcd/member'
-	refused "$n" "$(commands restore | sed s/snapshots/mistyped/)"
-	sh_every "$(commands restore)"
-	healthy
-	for n in "${machines[@]}"; do until_ok 30 "the snapshot's name in the log of machine $n" shows "$n" restored-file "$newest"; done
-	has "$1"
-	[ "$(cluster_id "${machines[0]}")" != "$id" ] || fail "the restored cluster has the old ID"
-	sh_on "$n" 'etcdinit snapshot save'
+	stop_on_root_disks
+	restore_on_hosts "${2-}"
+	restored "$1"
 	for n in "${machines[@]}"; do
-		rewritten "$n" sh_on "$n" "$(commands settings)"
 		runs_with "$n" ETCDINIT_RESTORE_SNAPSHOT=manual:// || fail "machine $n would restore automatically"
 	done
+}
+
+# over_unusable_data: after a power cut, every node boots with a damaged WAL. The page ends by deleting that data.
+over_unusable_data() {
+	local n wal
+	before_the_loss before-the-damage
+	refused "${machines[0]}" "$(recovery_commands aside)" # etcd is running.
+	power_off "${machines[@]}"
+	for n in "${machines[@]}"; do
+		rm -f "$dir/$n"/tree/var/log/pods/*/etcd/*.log
+		for wal in "$dir/$n"/tree/var/lib/etcd/member/wal/*.wal; do
+			printf 'no valid record' | dd of="$wal" bs=1 seek=40 conv=notrunc status=none
+		done
+	done
+	boot_without_api "${machines[@]}"
+	for n in "${machines[@]}"; do until_ok 120 "the refusal of machine $n" shows "$n" log damaged; done
+
+	sh_on "$n" 'etcdinit snapshot status'
+	saw "$snapshot"
+	stop_on_root_disks
+	stop_ignored_pods "${machines[@]}"
+	sh_every "$(recovery_commands aside)"
+	restore_on_hosts
+	restored before-the-damage
+	sh_every 'test -s /var/lib/etcd/member.aside-*/member/snap/db'
+	delete_old_data
+	api_returns "${machines[@]}"
+}
+
+# on_new_nodes: all machines are lost. New ones get the reader's backup of the settings, and restore an encrypted snapshot from S3.
+on_new_nodes() {
+	local n
+	before_the_loss before-the-new-nodes
+	power_off "${machines[@]}"
+	for n in "${machines[@]}"; do
+		tar -C "$dir/$n/tree" --numeric-owner --warning=no-file-ignored -cf "$dir/settings-$n.tar" etc/kubernetes etc/etcd var/lib/kubelet
+		umount "$dir/$n/tree"
+		rm -rf "${dir:?}/$n"
+	done
+	new_machines
+	for n in "${machines[@]}"; do add_kubelet "$n"; done
+	install_package
+	for n in "${machines[@]}"; do sh_on "$n" 'tar -C / -xpf -' <"$dir/settings-$n.tar"; done
+
+	new_volumes
+	sh_every "$(commands restore-stop)"
+	restore_on_hosts "$bucket"
+	sh_every "$(from_section 'Restore on new nodes' '^systemctl ')"
+	restored before-the-new-nodes
+	for n in "${machines[@]}"; do sh_on "$n" "$(commands backups | tail -n +4)"; done # With S3, the page skips three lines.
+	sh_every 'systemctl disable kubelet' # After a boot, it must wait for prepare_node.
+}
+
+# without_a_lost_node: after a power cut, two nodes boot with new disks, and the third is gone.
+without_a_lost_node() {
+	local lost flag remove
+	lost=$(name_of "${machines[2]}")
+	flag=$(from_section 'Restore without a lost node' '^--without')
+	remove=$(from_section 'Restore without a lost node' ' remove ')
+	before_the_loss before-the-lost-node
+	power_off "${machines[@]}"
+	machines=("${machines[@]:0:2}")
+	boot_without_api "${machines[@]}"
+
+	new_volumes
+	sh_every "$(commands restore-stop)"
+	stop_ignored_pods "${machines[@]}"
+	restore_on_hosts "$bucket" "${flag/NAME/$lost}"
+	until_ok 180 "the removal of the lost node" on "${machines[0]}" sh -ec "${remove/NAME/$lost}"
+	restored before-the-lost-node
+	api_returns "${machines[@]}"
+}
+
+# newest_forecast N: the page shows the current pod's forecast, although an earlier pod's log has a later name.
+newest_forecast() {
+	sh_on "$1" "old=/var/log/pods/kube-system_etcd-$(name_of "$1")_zz; mkdir -p \$old/etcd
+echo '2020-01-01T00:00:00Z stderr F if all disks are lost: outdated' >\$old/etcd/0.log
+$(commands forecast); rm -rf \$old"
+	[[ $(tail -n 1 "$dir/last") == *'wait, then stop (34)'* ]] || fail "the forecast ends with: $(tail -n 1 "$dir/last")"
 }
 
 # stops_for_a_newer_snapshot DRY-RUN: the recovery reads the location in etcdinit.env, although it is given the moved manifest.
@@ -252,7 +371,7 @@ stops_for_a_newer_snapshot() {
 stays_out() {
 	until_ok 60 "the removal" on "${machines[0]}" etcdinit members remove "$(name_of "$1")"
 	until_ok 180 "the refusal of the removed node" on "$1" sh -c "$(commands log) | grep 'etcdinit: .*removed'"
-	[ "$(ctl "${machines[0]}" member list | wc -l)" = 2 ] || fail "the removed node has joined again"
+	[ "$(ctl "${machines[0]}" member list | wc -l)" = $((${#machines[@]} - 1)) ] || fail "the removed node has joined again"
 	sh_on "$1" 'test -s /var/lib/etcd/member/snap/db'
 }
 
@@ -312,40 +431,6 @@ await_restore() {
 	done
 }
 
-# go_back_without_quorum: the first node has an empty disk and lists only itself, and the second has a damaged database.
-# Both have booted during the outage.
-go_back_without_quorum() {
-	local n request removal first=${machines[0]} second=${machines[1]}
-	save before-the-outage
-	choose_snapshot
-	refused "$first" "$(recovery_commands aside)"
-	stop_pods "$first"
-	sh_on "$first" "$(recovery_commands aside)"
-	power_off "$first" "$second"
-	mv "$dir/$first/tree/etc/kubernetes/"{etcd.yaml,manifests/}
-	truncate -s 8192 "$dir/$second/tree/var/lib/etcd/member/snap/db"
-	boot_without_api "$first" "$second"
-
-	request=$(filled "$(commands request)")
-	for n in "$first" "$second"; do
-		sh_on "$n" "$(commands dry-run | grep ^members=); $(with_argument 'ETCDINIT_DISCOVERY="$members"' "$request")"
-		stop_ignored_pods "$n"
-	done
-	sh_on "${machines[2]}" "$request"
-	await_restore
-	went_back before-the-outage
-	api_returns "$first" "$second"
-	removal=$(with_argument ETCDINIT_DISCOVERY- "$(commands remove-request)")
-	for n in "${machines[@]}"; do rewritten "$n" sh_on "$n" "$removal"; done
-	sh_every '! grep -E "IN_PLACE|DISCOVERY" /etc/kubernetes/manifests/etcd.yaml'
-}
-
-# with_argument ARGUMENT COMMANDS: the commands with one more argument for kubectl, which the page must name.
-with_argument() {
-	on_page "$1"
-	echo "${2/>etcd.new/$1 >etcd.new}"
-}
-
 # go_back_from_s3: the page's test of the restore, with a mark, S3, encryption and the automatic restore. The reader gives up once.
 go_back_from_s3() {
 	local n setting request first=${machines[0]}
@@ -363,7 +448,7 @@ sed -i 's|^    env:|&\n    - {name: AWS_ENDPOINT_URL, value: \"$endpoint\"}|; s|
 
 	sh_on "${machines[1]}" "$request"
 	until_ok 180 "the check of the snapshot" shows "${machines[1]}" progress "ready to restore $snapshot.keep"
-	rewritten "${machines[1]}" sh_on "${machines[1]}" "$(commands cancel)"
+	rewritten "${machines[1]}" sh_on "${machines[1]}" "$(commands remove-request)"
 	has discarded
 
 	sh_on "$first" "$request"
@@ -410,7 +495,8 @@ with_kubeadm() {
 	local n id first=41
 	build_images
 	start_machines 41 42 43
-	for n in "${machines[@]}"; do start_kubelet "$n"; done
+	for n in "${machines[@]}"; do add_kubelet "$n"; done
+	sh_every 'systemctl start kubelet'
 	control_plane
 	before_the_prefix /etc/kubernetes/manifests/etcd.yaml
 
@@ -419,6 +505,7 @@ with_kubeadm() {
 		rewritten "$n" sh_on "$n" "$(block "$page" prefix)"
 		forecast "$n"
 	done
+	newest_forecast $first
 	! on $first sh -ec "$(block "$page" prefix)" 2>/dev/null || [ "$(grep -c -- '- exec$' "$dir/$first/tree/etc/kubernetes/manifests/etcd.yaml")" = 1 ] ||
 		fail "the prefix was applied twice"
 	has before
@@ -454,16 +541,20 @@ with_kubeadm() {
 	unpatched_keeps_its_data $first
 	for n in "${machines[@]}"; do rewritten "$n" kubeadm_on "$n" 'etcd local' '' /etc/kubernetes/patches; done
 	! grep -F /etc/kubernetes/patches/ "$dir/last" || fail "members warns although the manifest has the prefix"
-	all_disks upgraded
-	step "$kind: kubeadm has applied the patch, and the cluster is restored with lists of one"
+	all_disks upgraded /srv/copy.db
+	step "$kind: kubeadm has applied the patch, and a file that the pods cannot see is restored with lists of one"
 	lost_quorum
 	step "$kind: recovered from one disk after a boot without the API, with the etcd of the image"
-	go_back_without_quorum
-	step "$kind: gone back after a boot without the API, with an empty first node and a damaged database"
+	over_unusable_data
+	step "$kind: restored over damaged WALs after a boot without the API, and the old data is deleted"
 	go_back_from_s3
 	step "$kind: gone back to an encrypted snapshot in S3, after giving up once"
 	late_volume
 	step "$kind: the pods have started on data volumes that were mounted late"
-	stays_out 43
+	on_new_nodes
+	step "$kind: restored on new nodes, from an encrypted snapshot in S3"
+	without_a_lost_node
+	step "$kind: restored without a lost node, after a boot without the API"
+	stays_out 42
 	step "$kind: a removed node stays out"
 }

@@ -59,7 +59,7 @@ cat docs/hosts/kubeadm.md docs/recovery-kubeadm.md >"$kubeadm_pages"
 page=  # the page of the current kind
 tls=() # etcdctl's flags for its certificates
 bucket='' # its location in S3
-snapshot='' old_cluster='' # choose_snapshot sets them
+snapshot='' old_cluster='' # choose_snapshot and before_the_loss set them
 
 # on_page TEXT: the current kind's page has it as inline code.
 on_page() { grep -qF -- "\`$1\`" "$page" || fail "$page lacks $1"; }
@@ -114,11 +114,16 @@ has() {
 }
 put() { until_ok 60 "a write" ctl "${machines[0]}" put "$1" "of $1"; }
 
-# start_machines N...: boot them with an empty backup volume. Like minimized Ubuntu, they install no documents.
+# start_machines N...: boot them with an empty backup volume.
 start_machines() {
-	local n
 	machines=("$@")
 	rm -rf "$dir/shared"
+	new_machines
+}
+
+# new_machines: create and boot all machines. Like minimized Ubuntu, they install no documents.
+new_machines() {
+	local n
 	for n in "${machines[@]}"; do
 		machine "$n"
 		mkdir -p "$dir/$n/tree/srv/etcdinit/dist"
@@ -136,7 +141,7 @@ stop_machines() {
 
 # before_the_prefix: the package alone gives the daily commands and both timers. FILE has etcd's settings.
 before_the_prefix() {
-	local n backups first=${machines[0]}
+	local n backups first=${machines[0]} location=SNAPSHOT_LOCATION=/var/backups/etcd/snapshots
 	backups=$(commands backups)
 	[ "$kind" != kubespray ] || backups=$(commands root-backups)
 	put before
@@ -144,9 +149,12 @@ before_the_prefix() {
 	[ "$kind" = kubeadm ] || sh_every "$(commands file)"
 	healthy
 	saw "$1"
+	# The last machine already has a location, which must remain. It is another spelling of the others'.
+	sh_on "${machines[2]}" "echo $location/ >>/etc/etcd/etcdinit.env"
 	for n in "${machines[@]}"; do
+		[ "$n" != "${machines[2]}" ] || location+=/
 		sh_on "$n" "$backups"
-		sh_on "$n" 'grep -x SNAPSHOT_LOCATION=/var/backups/etcd/snapshots /etc/etcd/etcdinit.env'
+		[ "$(on "$n" grep ^SNAPSHOT_LOCATION= /etc/etcd/etcdinit.env)" = "$location" ] || fail "machine $n does not have only $location"
 		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
 	done
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"
@@ -160,7 +168,7 @@ before_the_prefix() {
 # save KEY: the service saves a snapshot with this key.
 save() {
 	put "$1"
-	sh_on "${machines[1]}" 'echo ETCDINIT_MIN_AGE=0s >>/etc/etcd/etcdinit.env; systemctl start etcdinit-snapshot'
+	sh_on "${machines[1]-${machines[0]}}" 'echo ETCDINIT_MIN_AGE=0s >>/etc/etcd/etcdinit.env; systemctl start etcdinit-snapshot'
 }
 
 # forecast N: the page's command announces the wait for a manual restore.
@@ -223,12 +231,17 @@ filled() {
 
 # went_back KEY: a new cluster serves this key, and not the write after the snapshot. It saves, and the old data is deleted.
 went_back() {
-	local n
 	healthy
 	! grep "^cluster $old_cluster," "$dir/last" || fail "the restored cluster has the old ID"
 	has "$1"
 	[ -z "$(ctl "${machines[0]}" get discarded)" ] || fail "the discarded write is back"
 	sh_on "${machines[0]}" "$(recovery_commands save)"
+	delete_old_data
+}
+
+# delete_old_data: the cleanup script leaves only the database that is in use.
+delete_old_data() {
+	local n
 	for n in "${machines[@]}"; do
 		until_ok 60 "the deletion of the old data" on "$n" sh -ec "$(recovery_commands delete-old)"
 		[ "$(on "$n" find /var/lib/etcd -name db | wc -l)" = 1 ] || fail "machine $n does not have exactly one database"
