@@ -40,6 +40,11 @@ spec:
           valueFrom: {configMapKeyRef: {name: etcd, key: old-cluster, optional: true}}
         - name: ETCDINIT_AT_LEAST
           valueFrom: {configMapKeyRef: {name: etcd, key: at-least, optional: true}}
+        # With S3 backups, the recovery stops if a snapshot has writes that the surviving volumes lack.
+        - name: SNAPSHOT_LOCATION
+          valueFrom: {configMapKeyRef: {name: etcd-backup, key: location, optional: true}}
+        envFrom:
+        - secretRef: {name: etcd-backup, optional: true}
         terminationMessagePolicy: FallbackToLogsOnError
         securityContext: *restricted
         volumeMounts:
