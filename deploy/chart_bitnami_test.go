@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -153,5 +154,48 @@ func TestChartTakeoverKeepsBitnamisSnapshots(t *testing.T) {
 		etcd["env"] = append(etcd["env"].([]any), object{"name": "ETCD_DISASTER_RECOVERY", "value": value})
 		_, err := upgrade(t, live, "helm", "--set", takeover)
 		refused(t, err, want)
+	}
+}
+
+func TestChartTakeoverKeepsALoadBalancerPrivate(t *testing.T) {
+	t.Parallel()
+	const (
+		ranges   = `{"loadBalancerSourceRanges":["192.0.2.0/24"]}`
+		internal = `{"networking.gke.io/load-balancer-type":"Internal"}`
+		pool     = `{"metallb.io/address-pool":"private"}`
+		added    = `{cloud.google.com/neg: "{}", metallb.io/ip-allocated-from-pool: default, meta.helm.sh/release-name: etcd}`
+	)
+	for name, tt := range map[string]struct{ spec, annotations, values, want string }{
+		"ranges":              {ranges, "{}", "{}", `service.loadBalancerSourceRanges to ["192.0.2.0/24"]`},
+		"copied ranges":       {ranges, "{}", "service: " + ranges, ""},
+		"an annotation":       {"{}", internal, "{}", "service.annotations: " + internal},
+		"an address pool":     {"{}", pool, "{}", "service.annotations: " + pool},
+		"a copied annotation": {"{}", internal, "service: {annotations: " + internal + "}", ""},
+		"a common annotation": {"{}", internal, "commonAnnotations: " + internal, ""},
+		"other annotations":   {"{}", added, "{}", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			live := bitnami(t, false /* old */)
+			service := "{apiVersion: v1, kind: Service, metadata: {name: etcd, annotations: " + tt.annotations + "}, spec: " + tt.spec + "}"
+			live["Service"] = parse(t, service).(object)
+			at(live["Service"], "spec").(object)["type"] = "LoadBalancer"
+			_, err := upgrade(t, live, "helm", "--set", takeover+",service.type=LoadBalancer", "-f", valuesFile(t, parse(t, tt.values)))
+			refused(t, err, tt.want)
+		})
+	}
+}
+
+// Helm deletes Bitnami's backup PVC unless it has the annotation, so Helm must not run if kubectl fails.
+func TestBitnamiStepProtectsTheBackupsFirst(t *testing.T) {
+	t.Parallel()
+	block := pagetest.Read(t, "helm/BITNAMI.md").Block("disable-backups")
+	for status, want := range map[string]string{
+		"0": `^kubectl .* pvc NAME-snapshotter helm.sh/resource-policy=keep\nhelm upgrade .*\n$`,
+		"1": `^kubectl .*\n$`,
+	} {
+		tools := `kubectl() { echo kubectl "$@"; return ` + status + `; }; helm() { echo helm "$@"; }; `
+		out, _ := exec.Command("sh", "-c", tools+block).Output()
+		assert.Regexp(t, want, string(out))
 	}
 }
