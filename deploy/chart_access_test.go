@@ -84,6 +84,7 @@ func TestChartRefusalLeadsOut(t *testing.T) {
 			command := []string{"--set", tt.set, fmt.Sprint("--is-upgrade=", tt.isUpgrade)}
 			_, err := templateAsGiven(t, "etcd", tt.dir, command...)
 			require.ErrorContains(t, err, isOpen)
+			assert.Equal(t, !tt.isUpgrade, strings.Contains(err.Error(), "install it with TLS"))
 			lines := printedFlags(err)
 			require.Len(t, lines, tt.wantLines)
 			for _, flags := range lines {

@@ -19,7 +19,7 @@
 {{- end -}}
 {{- range $name := include "etcd.secretReferences" (list "" $objects) | splitList " " | uniq -}}
 {{- if and (not (has $name $rendered)) (include "etcd.isDisposableSecret" (list $ $name)) -}}
-{{- fail (printf `this upgrade would delete the generated Secret %[1]s, which the release still uses. Nothing was changed. To apply the production values, follow "Move to TLS" in deploy/helm/README.md. Otherwise use a Secret with another name, or keep this one with "kubectl -n %[2]s annotate secret %[1]s helm.sh/resource-policy=keep". Its key requires auth.jwt.signMethod=ES256` $name $.Release.Namespace) -}}
+{{- fail (printf `this upgrade would delete the generated Secret %[1]s, which the release still uses. Nothing was changed. Use a Secret with another name, or keep this one with "kubectl -n %[2]s annotate secret %[1]s helm.sh/resource-policy=keep". Its key requires auth.jwt.signMethod=ES256` $name $.Release.Namespace) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
