@@ -12,6 +12,37 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
+// manifestObject returns the object of this kind from a file in the directory kubernetes.
+func manifestObject(t *testing.T, file, kind string) object {
+	t.Helper()
+	for _, o := range objects(t, readFile(t, "kubernetes/"+file)) {
+		if o["kind"] == kind {
+			return o
+		}
+	}
+	require.FailNow(t, file+" has no "+kind)
+	return nil
+}
+
+func ownCronJob(t *testing.T) object {
+	t.Helper()
+	return manifestObject(t, "backup-cronjob.yaml", "CronJob")
+}
+
+// Applying the CronJob's file must be enough. The reference is optional, because the first boot precedes that file.
+func TestOwnBackupsPreventAnEmptyStart(t *testing.T) {
+	t.Parallel()
+	const variable = "env/ETCDINIT_RESTORE_SNAPSHOT/"
+	settings := manifestObject(t, "backup-cronjob.yaml", "ConfigMap")
+	guide := parse(t, pagetest.Read(t, "../docs/add-to-statefulset.md").Block("init-container")).(object)
+	running := parse(t, pagetest.Read(t, "../docs/add-to-running-statefulset.md").Block("prefix")).(object)
+
+	assert.Equal(t, "manual://", at(settings, "data/restore-snapshot"))
+	assert.Equal(t, object{"name": at(settings, "metadata/name"), "key": "restore-snapshot", "optional": true},
+		at(podSpec(guide), "initContainers/etcdinit/"+variable+"valueFrom/configMapKeyRef"))
+	assert.Equal(t, "manual://", at(podSpec(running), "containers/etcd/"+variable+"value"))
+}
+
 // The kubectl plugin requires a partition of 0, and rollout status rejects OnDelete. A running StatefulSet keeps its
 // own strategy until it has the startup probe, because a new strategy can start a rollout.
 func TestStatefulSetPagesSetTheUpdateStrategy(t *testing.T) {
@@ -56,7 +87,7 @@ func TestOwnCronJobStepsNameEachValueToReplace(t *testing.T) {
 func TestOwnCronJobCanReadItsEncryptedSnapshots(t *testing.T) {
 	t.Parallel()
 	page := pagetest.Read(t, "../docs/operations-kubernetes.md")
-	pod := podSpec(parse(t, readFile(t, "kubernetes/backup-cronjob.yaml")).(object))
+	pod := podSpec(ownCronJob(t))
 	identity, ok := at(parse(t, page.Block("recipient")), "env/ETCDINIT_AGE_IDENTITY_FILE/value").(string)
 	require.True(t, ok, "the page sets no private key")
 

@@ -27,8 +27,23 @@ spec:
         image: ETCD-IMAGE
         args:
         - --data-dir=/data/etcd
-        - --listen-peer-urls=http://0.0.0.0:2380
-        - --listen-client-urls=http://0.0.0.0:2379
+        - --listen-peer-urls=https://0.0.0.0:2380
+        - --listen-client-urls=https://0.0.0.0:2379
+        - --listen-metrics-urls=http://0.0.0.0:2381
+        - --cert-file=/etc/etcd-tls/tls.crt
+        - --key-file=/etc/etcd-tls/tls.key
+        - --trusted-ca-file=/etc/etcd-tls/ca.crt
+        - --client-cert-auth
+        - --peer-cert-file=/etc/etcd-tls/tls.crt
+        - --peer-key-file=/etc/etcd-tls/tls.key
+        - --peer-trusted-ca-file=/etc/etcd-tls/ca.crt
+        - --peer-client-cert-auth
+        - --peer-cert-allowed-cn=etcd
+        env:
+        - {name: ETCDCTL_ENDPOINTS, value: "https://localhost:2379"}
+        - {name: ETCDCTL_CACERT, value: /etc/etcd-tls/ca.crt}
+        - {name: ETCDCTL_CERT, value: /etc/etcd-tls/tls.crt}
+        - {name: ETCDCTL_KEY, value: /etc/etcd-tls/tls.key}
         securityContext:
           runAsUser: 65532
           runAsNonRoot: true
@@ -39,6 +54,9 @@ spec:
           requests: {cpu: 100m, memory: 256Mi}
         volumeMounts:
         - {name: data, mountPath: /data}
+        - {name: tls, mountPath: /etc/etcd-tls, readOnly: true}
+      volumes:
+      - {name: tls, secret: {secretName: etcd-tls, defaultMode: 0440}}
   volumeClaimTemplates:
   - metadata: {name: data}
     spec:

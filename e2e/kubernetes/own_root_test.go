@@ -23,9 +23,6 @@ func TestOwnStatefulSetAsRoot(t *testing.T) {
 	assert.Empty(t, set.manual.warnings(t, set.ns))
 
 	operator := newOperator(t, c)
-	name, value, _ := strings.Cut(operator.manual.value(t, "Back up your own StatefulSet", "ETCDINIT_RESTORE_SNAPSHOT"), "=")
-	set.apply(t, podPatch("initContainers", container("etcdinit", "env: [{name: "+name+", value: '"+value+"'}]\n")))
-	operator.awaitAvailable(t)
 	saved := operator.save(t)
 	operator.loseVolumes(t, 0, 1, 2)
 	operator.wantWaitForRestore(t)
@@ -44,7 +41,7 @@ func TestOwnStatefulSetAsRootAfterUpgrade(t *testing.T) {
 	set.boot = edit(t, set.boot, ` *updateStrategy.*\n`, "")
 	set.apply(t)
 	c := awaitOwn(t, set.ns)
-	saveWith(t, set.ns, cronJobFor(t, backupUser), backupUser)
+	saveWith(t, set.ns, cronJobFor(t, set.ns, backupUser), backupUser)
 	warnings := strings.Join(set.manual.warnings(t, set.ns), "\n")
 	assert.Contains(t, warnings, "partition")
 	assert.Contains(t, warnings, backupUser)

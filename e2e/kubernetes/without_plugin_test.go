@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 )
 
@@ -96,6 +97,44 @@ func TestChartValuesForDisasters(t *testing.T) {
 	}).atLeast(t, 2, 3)
 }
 
+// TestChartRecoveryBehindSnapshot has a snapshot in S3 whose name shows a higher revision than the survivor's.
+func TestChartRecoveryBehindSnapshot(t *testing.T) {
+	inParallel(t, 3)
+	const ns, prefix = "recovery-s3", "chart/"
+	namespace(t, ns)
+	s3 := startS3(t)
+	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
+		ns, s3Key, s3Secret)
+	helm(t, ns, "install etcd "+openChart+noDelay+" --set backup.enabled=true,backup.schedule=@yearly,backup.s3.url=s3://"+s3Bucket+"/"+prefix+
+		",backup.s3.region=us-east-1,backup.s3.existingSecret=s3,backup.s3.endpoint="+s3.EndpointURL().String())
+	allReady(t, ns, 3, 5*time.Minute)
+	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
+	o.release = "etcd"
+	move := func(from, to string) {
+		_, err := s3.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: s3Bucket, Object: to}, minio.CopySrcOptions{Bucket: s3Bucket, Object: from})
+		require.NoError(t, err)
+		require.NoError(t, s3.RemoveObject(t.Context(), s3Bucket, from, minio.RemoveObjectOptions{}))
+	}
+	saved := o.save(t).name
+	ahead := edit(t, saved, `-r\d+`, "-r999999")
+	move(prefix+saved, prefix+ahead)
+	o.loseVolumes(t, 0, 2)
+
+	o.request(t, "--set recovery.enabled=true")
+	o.restartPods(t, 0, 1, 2)
+	log := o.awaitLog(t, 0, "recovery", "no recovery: a snapshot has writes")
+	require.Contains(t, log, ahead)
+	require.Contains(t, log, "move it out of the backup location")
+	require.NotContains(t, log, "To recover")
+
+	move(prefix+ahead, "unusable/"+ahead)
+	oldCluster, atLeast := o.dryRun(t)
+	o.request(t, "--set-string recovery.oldCluster="+oldCluster+",recovery.atLeast="+atLeast)
+	o.restartPods(t, 0, 1, 2)
+	o.awaitAvailable(t)
+	o.verify(t)
+}
+
 // TestChartRestoreSnapshot uses etcdinit.restoreSnapshot, as docs/upgrading.md does for a single member whose claim
 // is Terminating. The snapshot is not the newest.
 func TestChartRestoreSnapshot(t *testing.T) {
@@ -159,10 +198,7 @@ func TestRecoveryInOwnStatefulSet(t *testing.T) {
 	const ns = "own-recovery"
 	inParallel(t, 3)
 	namespace(t, ns)
-	example := withSmallRequests(must(t, "cat deploy/kubernetes/example.yaml"))
-	must(t, "kubectl -n %s apply -f - <<'END'\n%s\nEND", ns, example)
-	allReady(t, ns, 3, 5*time.Minute)
-	o := newOperator(t, connect(t, ns, "", service("etcd", ns)))
+	o := newOperator(t, bootExample(t, ns, strings.NewReplacer()))
 	o.fill(t, 10)
 	o.loseVolumes(t, 0, 2)
 	o.awaitNoQuorum(t, 3)
