@@ -4,13 +4,10 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -18,7 +15,6 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/testkit/certtest"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
-	"github.com/etcdinit/etcdinit/internal/testkit/tooltest"
 )
 
 const (
@@ -119,17 +115,12 @@ func sources(t *testing.T, policy object, port int) (selectors []any) {
 	return selectors
 }
 
-func TestChartAndKustomizeQuickStartsAdmitTheirNamespace(t *testing.T) {
+func TestPolicyExamplesAdmitTheirNamespace(t *testing.T) {
 	t.Parallel()
-	page := pagetest.Read(t, installPage)
-	lastPath := func(block string) string {
-		words := strings.Fields(page.Block(block))
-		return strings.TrimPrefix(words[len(words)-1], "deploy/")
-	}
-	withHelm, err := templateAsGiven(t, "etcd", "helm", "-f", lastPath("helm"))
+	withHelm, err := templateAsGiven(t, "etcd", "helm", "-f", namespaceExample)
 	require.NoError(t, err)
 	assertAllowsEgress(t, withHelm)
-	withKustomize := kustomize(t, lastPath("kustomize"))
+	withKustomize := kustomize(t, "kubernetes/overlays/networkpolicy")
 
 	everyPod := object{}
 	for _, policy := range []object{withHelm["NetworkPolicy etcd/etcd"], withKustomize["NetworkPolicy etcd/etcd-ingress"]} {
@@ -192,20 +183,4 @@ func TestChartPeerPortAdmitsOnlyMembers(t *testing.T) {
 		err = server.VerifyPeerCertificate(nil, [][]*x509.Certificate{{readCertificate(t, files.CertFile)}})
 		assert.Equal(t, tt.isMember, err == nil, "%s: %v", name, err)
 	}
-}
-
-// No alert warns before a certificate expires.
-func TestChartPageCertificateLastsAsLongAsItsCA(t *testing.T) {
-	t.Parallel()
-	tooltest.Installed(t, "openssl")
-	tooltest.Installed(t, "age-keygen")
-	cmd := exec.CommandContext(t.Context(), tooltest.Installed(t, "bash"), "-c", pagetest.Read(t, "helm/README.md").Block("production-keys"))
-	cmd.Dir = t.TempDir()
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, string(out))
-
-	expiry := func(name string) time.Time {
-		return readCertificate(t, filepath.Join(cmd.Dir, "etcd-secrets", name)).NotAfter
-	}
-	assert.WithinDuration(t, expiry("ca.crt"), expiry("tls.crt"), time.Hour)
 }

@@ -28,10 +28,10 @@ const anotherUser = `- target: {kind: StatefulSet, name: etcd}
 
 // drill writes, lets the schedule save, destroys the volumes of all members, and reads everything back.
 // The function destroy also starts the unchanged configuration again.
-func drill(t *testing.T, ns, password string, destroy func()) *client {
+func drill(t *testing.T, c *client, destroy func()) {
 	t.Helper()
+	ns := c.ns
 	allReady(t, ns, 3, 4*time.Minute)
-	c := connect(t, ns, password, service("etcd-client", ns))
 	c.fill(t, 200)
 	before := c.voters(t, 3, "", memberList{})
 	scheduled(t, ns)
@@ -45,7 +45,6 @@ func drill(t *testing.T, ns, password string, destroy func()) *client {
 		t.Errorf("the cluster ID is still %x: the volumes were not destroyed", after.Header.ClusterID)
 	}
 	c.fill(t, 1)
-	return c
 }
 
 // scheduled waits for the success of a job that the CronJob starts from now on.
@@ -110,21 +109,29 @@ func claimDir(t *testing.T, ns, name string) string {
 	return filepath.Join(dir, "pv", strings.TrimPrefix(volume, "pv-"))
 }
 
-// TestDrillKustomize runs the README's kustomization and commands, with a real S3 server. It restores by hand, and
-// then enables the automatic restore.
+// TestDrillKustomize adds the README's backups and components/heal to a first installation, with a real S3 server and
+// while a client writes. It restores by hand, and then enables the automatic restore.
 func TestDrillKustomize(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "drill"
 	readme := read(t, "deploy/kubernetes/README.md")
-	namespace(t, ns)
+	i := newInstallation(t, ns)
+	i.createTLSSecret(t)
+	applyOverlay(t, ns, noDelayPatch)
+	o := i.wantRunning(t)
+	i.wantClosed(t, i.tlsConfig(t, "app"))
+	first := pods(t, ns)
+
 	s3 := startS3(t)
 	must(t, "printf '%%s\\n' AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_REGION=us-east-1 AWS_ENDPOINT_URL=%s >s3.env",
 		s3Key, s3Secret, s3.EndpointURL())
 	readme.runIn(t, ns, "backup-secret")
 	text := strings.NewReplacer("namespace: etcd", "namespace: "+ns, "keep=24", "keep=2").Replace(readme.snippet(t, "backup-kustomization"))
-	must(t, "kubectl apply -k %s", kustomization(t, ns, text+noDelayPatch))
-	allReady(t, ns, 3, 4*time.Minute)
-	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
+	text = edit(t, text, "components:\n", "components:\n- ../"+read(t, installPage).code(t, "For production", "components/heal")+"\n")
+	o.during(t, "adding backups and replacement", func() {
+		must(t, "kubectl apply -k %s", kustomization(t, ns, text+noDelayPatch))
+		restarted(t, ns, first)
+	}).noWriteFailed(t)
 	saved := o.save(t)
 	o.loseVolumes(t, 0, 1, 2)
 	o.wantNoEmptyCluster(t, 42, besideSnapshots)
@@ -135,7 +142,7 @@ func TestDrillKustomize(t *testing.T) {
 	dir := kustomization(t, ns, text+noDelayPatch+everyMinute)
 	must(t, "kubectl apply -k %s", dir)
 	rolledOut(t, ns)
-	drill(t, ns, "", func() {
+	drill(t, o.client, func() {
 		destroyMembers(t, ns)
 		must(t, "kubectl apply -k %s", dir)
 	})
@@ -193,7 +200,8 @@ transformers: [../parameters]
 	apply("location=/backup/etcd/, allow-empty=true")
 	allReady(t, ns, 3, 4*time.Minute)
 	apply("location=/backup/etcd/")
-	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+	c := connect(t, ns, "", service("etcd-client", ns))
+	drill(t, c, func() { loseAllVolumes(t, ns) })
 	must(t, "ls %s/etcd/*.db.age", volume)
 	if log := defragNow(t, ns); !strings.Contains(log, "etcd-2") {
 		t.Errorf("the defragmentation:\n%s", log)
@@ -217,14 +225,11 @@ func TestDrillChart(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "drill-chart"
 	namespace(t, ns)
-	s3Endpoint := startS3(t).EndpointURL().String()
-	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
-		ns, s3Key, s3Secret)
-	install := "install etcd " + openChart + noDelay + " " + withAuth(t, ns) +
-		" --set backup.enabled=true,backup.restore=true,backup.schedule='* * * * *' " +
-		"--set backup.s3.url=s3://backups/chart,backup.s3.region=us-east-1,backup.s3.existingSecret=s3,backup.s3.endpoint=" + s3Endpoint
+	install := "install etcd " + openChart + noDelay + " " + withAuth(t, ns) + " " + withS3(t, ns, startS3(t)) +
+		" --set backup.restore=true,backup.schedule='* * * * *'"
 	helm(t, ns, install+" --set backup.allowEmpty=true")
-	drill(t, ns, rootPassword, func() {
+	allReady(t, ns, 3, 4*time.Minute)
+	drill(t, connect(t, ns, rootPassword, service("etcd-client", ns)), func() {
 		helm(t, ns, "uninstall etcd")
 		destroyMembers(t, ns)
 		helm(t, ns, install)
@@ -242,7 +247,8 @@ func TestDrillChartVolume(t *testing.T) {
 	t.Cleanup(func() { must(t, "chmod g+s %s", volume) })
 	helm(t, ns, "install etcd "+openChart+noDelay+" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,"+
 		"backup.allowEmpty=true,backup.schedule='* * * * *',podSecurityContext.runAsUser=1000")
-	c := drill(t, ns, "", func() { loseAllVolumes(t, ns) })
+	c := connect(t, ns, "", service("etcd-client", ns))
+	drill(t, c, func() { loseAllVolumes(t, ns) })
 
 	scheduled(t, ns)
 	must(t, "mv %[1]s/etcd %[1]s/elsewhere", volume)

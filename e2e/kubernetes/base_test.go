@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// TestBase follows one cluster from deploy/kubernetes/base through its life, with the commands
+// TestBase follows one cluster from deploy/kubernetes/overlays/secret through its life, with the commands
 // of the manual.
 func TestBase(t *testing.T) {
-	install, readme := read(t, "docs/install-kubernetes.md"), read(t, "deploy/kubernetes/README.md")
+	install, readme := read(t, installPage), read(t, "deploy/kubernetes/README.md")
 	troubleshooting := read(t, troubleshootingPage)
-	forget(t, "etcd")
+	installation := startManualInstallation(t)
 	step := func(name string, f func(t *testing.T)) {
 		if !t.Run(name, f) {
 			t.FailNow()
@@ -22,16 +22,16 @@ func TestBase(t *testing.T) {
 	}
 	var cluster memberList
 
-	step("two commands", func(t *testing.T) {
+	step("installation", func(t *testing.T) {
+		installation.createTLSSecret(t)
 		install.run(t, "kustomize")
-		must(t, "kubectl label namespace etcd pod-security.kubernetes.io/enforce=restricted")
 		allReady(t, "etcd", 3, 2*time.Minute)
 		if out := install.run(t, "greeting"); !strings.Contains(out, "hello") {
 			t.Fatalf("the key is not there: %s", out)
 		}
 		cluster = members(t, "etcd", "etcd-0")
 		for _, m := range cluster.Members {
-			want := fmt.Sprintf("http://%s.etcd.etcd.svc.cluster.local:", m.Name)
+			want := fmt.Sprintf("https://%s.etcd.etcd.svc.cluster.local:", m.Name)
 			if len(m.PeerURLs) != 1 || m.PeerURLs[0] != want+"2380" || len(m.ClientURLs) != 1 || m.ClientURLs[0] != want+"2379" {
 				t.Errorf("member %s advertises %v and %v, want %s2380 and %s2379", m.Name, m.PeerURLs, m.ClientURLs, want, want)
 			}
@@ -101,9 +101,10 @@ func TestBase(t *testing.T) {
 
 	step("configuration changed", func(t *testing.T) {
 		before := pods(t, "etcd")
-		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../base]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
+		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../overlays/secret]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
 			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noDelayPatch)
-		must(t, "{ cat deploy/kubernetes/base/etcd.yaml; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml", dir)
+		must(t, "{ cat %s; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml",
+			"deploy/kubernetes/overlays/secret/etcd.yaml", dir)
 		must(t, "kubectl apply -k %s", dir)
 		lowest := 3
 		eventually(t, 3*time.Minute, "every member has restarted", func() error {
@@ -158,7 +159,7 @@ func TestBase(t *testing.T) {
 		shrink()
 
 		// The replicas and the members, as a kustomization does it.
-		applyBase(t, "etcd", "components: [../components/members-5]\n"+noDelayPatch)
+		applyOverlay(t, "etcd", "components: [../components/members-5]\n"+noDelayPatch)
 		for _, name := range []string{"etcd-3", "etcd-4"} {
 			message := refused(t, "etcd", name, 42, 2*time.Minute)
 			if !strings.Contains(message, "--if-running=join") {
@@ -177,7 +178,7 @@ func TestBase(t *testing.T) {
 		if !strings.Contains(out, "lists 3 members, and discovery has 5") && !strings.Contains(out, "but --size is 5") {
 			t.Errorf("the old member does not tell of the new ones: %s", out)
 		}
-		applyBase(t, "etcd", noDelayPatch)
+		applyOverlay(t, "etcd", noDelayPatch)
 		shrink()
 	})
 
@@ -235,6 +236,8 @@ func TestBase(t *testing.T) {
 		install.elsewhere("image")                    // e2e/docker/run.sh
 		install.elsewhere("load")                     // kind.sh
 		install.elsewhere("helm")                     // TestHelm
+		install.elsewhere("certificates", "secret")   // createTLSSecret
+		install.elsewhere("without-backups")          // TestStartWithoutBackups
 		readme.elsewhere("combined-image")            // e2e/docker/run.sh
 		readme.elsewhere("backup-secret", "save-now") // TestDrillKustomize
 		readme.elsewhere("certificate-names")         // TestTLS

@@ -121,8 +121,6 @@ func TestChartCertificates(t *testing.T) {
 // same certificate with a member's name.
 func wantOnlyMembersOnPeerPort(t *testing.T, ns string, ca *certtest.CA) {
 	t.Helper()
-	// The pods see the test at this address. etcd requires it in a peer's certificate that has other names.
-	const podGateway = "10.222.0.1"
 	app, _ := splitCertificate(t, read(t, operationsPage).snippet(t, "client-certificate"))
 	for name, p := range allReady(t, ns, 3, 3*time.Minute) {
 		host := name + ".etcd." + ns + ".svc.cluster.local"

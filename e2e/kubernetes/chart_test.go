@@ -4,13 +4,12 @@ package kubernetes
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -42,7 +41,22 @@ func helm(t *testing.T, ns, command string) string {
 // earlierChart returns the arguments that install the latest release's chart. The node has only today's etcd image.
 func earlierChart(t *testing.T) string {
 	t.Helper()
-	return releasedChart + " --set image.tag=" + must(t, `sed -n 's/^appVersion: /v/p' deploy/helm/Chart.yaml`)
+	return releasedChart + " --set image.tag=" + etcdTag(t)
+}
+
+// etcdTag returns the tag of the etcd image that the chart and the manifests use.
+func etcdTag(t *testing.T) string {
+	t.Helper()
+	return must(t, `sed -n 's/^appVersion: /v/p' deploy/helm/Chart.yaml`)
+}
+
+// withS3 creates the Secret with the S3 keys, and returns the values that save snapshots under chart/ on that server.
+func withS3(t *testing.T, ns string, s3 *minio.Client) string {
+	t.Helper()
+	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
+		ns, s3Key, s3Secret)
+	return "--set backup.enabled=true,backup.s3.url=s3://backups/chart,backup.s3.region=us-east-1,backup.s3.existingSecret=s3," +
+		"backup.s3.endpoint=" + s3.EndpointURL().String()
 }
 
 // withAuth creates the Secret with root's password and returns the values that use it.
@@ -82,49 +96,27 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 	}
 }
 
-// TestChartUpgrade upgrades a release of the earlier chart that every pod can use. The chart refuses that, and each of
-// its hints leads out with the release's values. The new values work afterwards.
+// TestChartUpgrade upgrades a release of the earlier chart that has a NetworkPolicy instead of TLS, and rolls it back.
+// The new values work afterwards.
 func TestChartUpgrade(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade"
-	const upgrade = "helm --namespace " + ns + " upgrade etcd deploy/helm"
+	const values = " -f " + releasedChart + "/examples/namespace.yaml" + noDelay
 	namespace(t, ns)
-	helm(t, ns, "install etcd "+earlierChart(t))
+	helm(t, ns, "install etcd "+earlierChart(t)+values)
 	rolledOut(t, ns)
-	first := pods(t, ns)
 	c := connect(t, ns, "", service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
-	const ownValues = "get values etcd -o json | jq 'del(.allowInsecure, .networkPolicy)'"
-	values := helm(t, ns, ownValues)
 
-	var hints []string
-	c.during(t, "a refused upgrade", func() {
-		out, err := zsh.paste(t, upgrade)
-		require.Error(t, err, out)
-		hints = regexp.MustCompile(`(?m)^ +--.*`).FindAllString(out, -1)
-		require.Len(t, hints, 2, out)
-		pause(t, 5*time.Second) // A rollout would have begun by now.
-	}).atLeast(t, 3, 3)
-	untouched(t, ns, first, "etcd-0", "etcd-1", "etcd-2")
-	assert.Equal(t, "1", helm(t, ns, "history etcd -o json | jq length"))
-
-	const policies = "kubectl -n " + ns + " get networkpolicies -o name"
-	c.during(t, "the upgrade with each hint, and a rollback", func() {
-		zsh.succeeds(t, upgrade+hints[0])
-		rolledOut(t, ns)
-		restarted(t, ns, first)
-		assert.NotEmpty(t, must(t, policies))
-		assert.Equal(t, values, helm(t, ns, ownValues))
-
-		helm(t, ns, "rollback etcd 1")
-		rolledOut(t, ns)
-		awaitMinReady(t, ns)
-
-		zsh.succeeds(t, upgrade+hints[1])
-		rolledOut(t, ns)
-		assert.Empty(t, must(t, policies))
-		assert.Equal(t, values, helm(t, ns, ownValues))
-	}).atLeast(t, 2, 3)
+	c.during(t, "the upgrade, a rollback, and the upgrade again", func() {
+		for _, command := range []string{"upgrade etcd deploy/helm" + values, "rollback etcd 1", "upgrade etcd deploy/helm" + values} {
+			earlier := pods(t, ns)
+			helm(t, ns, command)
+			restarted(t, ns, earlier)
+			rolledOut(t, ns)
+		}
+	}).noWriteFailed(t)
+	assert.NotEmpty(t, must(t, "kubectl -n %s get networkpolicies -o name", ns))
 
 	// Turning authentication on restarts the members, for JWT.
 	helm(t, ns, "upgrade etcd deploy/helm --reuse-values --wait "+withAuth(t, ns)+noDelay)
@@ -145,12 +137,12 @@ func TestChartUpgradeWithAuth(t *testing.T) {
 	namespace(t, ns)
 	sharedClaim(t, ns, "backups")
 	helm(t, ns, "install etcd "+earlierChart(t)+" "+healQuickly+" "+withAuth(t, ns)+
-		" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups")
+		" --set backup.enabled=true,backup.restore=true,backup.existingClaim=backups,backup.allowEmpty=true,networkPolicy.enabled=true")
 	first := allReady(t, ns, 3, 3*time.Minute)
 	c := connect(t, ns, rootPassword, service("etcd-client", ns))
 	before := c.voters(t, 3, "", memberList{})
 	c.during(t, "the upgrade", func() {
-		helm(t, ns, "upgrade etcd deploy/helm --reset-then-reuse-values --set networkPolicy.enabled=true"+noDelay)
+		helm(t, ns, "upgrade etcd deploy/helm --reset-then-reuse-values --set backup.allowEmpty=false"+noDelay)
 		rolledOut(t, ns)
 		restarted(t, ns, first)
 	}).atLeast(t, 2, 3)

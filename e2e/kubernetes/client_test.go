@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -13,10 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 )
@@ -154,6 +157,7 @@ func (c *client) voters(t *testing.T, n int, lost string, before memberList) mem
 type worst struct {
 	stall         time.Duration // between two acknowledged writes
 	ready, voters int
+	refusal       error  // the first error after which a client would not repeat its write
 	noQuorum      string // the first moment at which no majority of the voters had ready pods
 }
 
@@ -173,12 +177,18 @@ func (c *client) during(t *testing.T, what string, change func()) worst {
 			}
 		})
 	}
-	last := time.Now()
+	last, repeated := time.Now(), 0
 	repeat(50*time.Millisecond, func() {
 		err := c.put(ctx)
 		stall := time.Since(last)
 		seen.stall = max(seen.stall, stall)
 		if err != nil {
+			if ctx.Err() == nil {
+				repeated++
+			}
+			if seen.refusal == nil && isRefusal(err) {
+				seen.refusal = err
+			}
 			return
 		}
 		if stall > 2*time.Second {
@@ -207,13 +217,19 @@ func (c *client) during(t *testing.T, what string, change func()) worst {
 	})
 	change()
 	stop()
-	t.Logf("%s: %d writes, longest stall %.1f s; at worst %d pods ready and %d voters",
-		what, len(c.written)-before, seen.stall.Seconds(), seen.ready, seen.voters)
+	t.Logf("%s: %d writes, %d repeated, longest stall %.1f s; at worst %d pods ready and %d voters",
+		what, len(c.written)-before, repeated, seen.stall.Seconds(), seen.ready, seen.voters)
 	if len(c.written) == before || seen.ready == 99 || seen.voters == 99 {
 		t.Fatalf("%s: nothing was written or observed", what)
 	}
 	c.verify(t)
 	return seen
+}
+
+// isRefusal reports whether etcd has rejected a request for another reason than an election or a shutdown.
+func isRefusal(err error) bool {
+	var etcdError rpctypes.EtcdError
+	return errors.As(err, &etcdError) && etcdError.Code() != codes.Unavailable
 }
 
 // missingQuorum describes the present moment, unless a majority of the voters have ready pods.
@@ -235,6 +251,20 @@ func (w worst) keptQuorum(t *testing.T) {
 	t.Helper()
 	if w.noQuorum != "" {
 		t.Errorf("the quorum was lost: %s", w.noQuorum)
+	}
+}
+
+// noWriteFailed fails unless etcd has accepted every write. The client repeats a write that takes over two seconds, or
+// that a stopping member or an election interrupts.
+func (w worst) noWriteFailed(t *testing.T) {
+	t.Helper()
+	const maxStall = 20 * time.Second // This is shorter than an outage for a DNS cache or a readiness delay.
+	w.keptQuorum(t)
+	if w.refusal != nil {
+		t.Errorf("etcd has refused a write: %v", w.refusal)
+	}
+	if w.stall > maxStall {
+		t.Errorf("writes have stopped for %s", w.stall)
 	}
 }
 

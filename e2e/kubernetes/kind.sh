@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=etcdinit-$$
+page=$PWD/docs/install-kubernetes.md
 work=$(mktemp -d)
 export KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/cache KUBERC=off
 trap 'kind delete cluster --name "$name" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
@@ -13,16 +14,18 @@ fail() { echo "kind: $*" >&2; kubectl -n etcd get pods -o wide >&2 || true; kube
 
 # shellcheck source=e2e/readme.sh
 . e2e/readme.sh
-# run NAME: the first block with that name in the quick start, word for word.
+# run NAME: the first block with that name on the installation page, word for word.
 run() {
 	local commands
-	commands=$(block docs/install-kubernetes.md "$1")
+	commands=$(block "$page" "$1")
 	KIND_CLUSTER_NAME=$name bash -euc "$commands"
 }
 
 run image
 kind create cluster --name "$name" --wait 2m
 run load
+# The certificates must not replace any that the developer keeps in the clone.
+(cd "$work" && run certificates && run secret)
 run kustomize
 kubectl -n etcd rollout status statefulset/etcd --timeout=5m || fail "the members do not become ready"
 kubectl -n etcd exec etcd-0 -c etcd -- etcdctl put greeting hello

@@ -71,6 +71,7 @@ cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"
+tools/compile -o "$dir/bin/etcdinit" ./cmd/etcdinit
 tools/compile -C cmd/kubectl-etcdinit -o "$dir/bin/kubectl-etcdinit" .
 go test -c -tags kubernetes -o "$dir/bin/tests" ./e2e/kubernetes
 "$cluster" up "$dir"

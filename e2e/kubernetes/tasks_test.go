@@ -18,8 +18,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
-	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
 // These are headings of the pages on operations and recovery.
@@ -66,22 +64,19 @@ func (o *operator) run(t *testing.T, name string) string {
 	return o.shell.succeeds(t, o.script(t, name))
 }
 
-// renewCertificates renews the production example's certificate. Each member must present it without a restart.
+// renewCertificates adds a name to the production example's certificate. Each member must present it without a restart.
 func (o *operator) renewCertificates(t *testing.T) {
 	t.Helper()
-	_, source := work(t)
+	const newName = "etcd.example.org"
 	before := pods(t, o.ns)
-	old := productionCertificate(t)
-	renew := pagetest.Read(t, filepath.Join(source, "docs/operations.md")).Block("renew")
-	renew = edit(t, renew, `-days \d+`, o.manual.code(t, "Renew certificates", "-days "))
 	o.refusesWrongCertificates(t)
-	must(t, "cd etcd-secrets\n%s", renew)
+	zsh.succeeds(t, edit(t, o.manual.code(t, "Renew certificates", "etcdinit cert"), "NAME", newName))
 	zsh.succeeds(t, "cd etcd-secrets\n"+o.script(t, "update-secret"))
 	renewed := productionCertificate(t)
-	require.True(t, renewed.Leaf.NotAfter.After(old.Leaf.NotAfter), "the certificate does not expire later")
+	require.NoError(t, renewed.Leaf.VerifyHostname(newName))
 
 	for name, p := range before {
-		dialer := tls.Dialer{Config: productionTLS(t)}
+		dialer := tls.Dialer{Config: manualInstallation(t).tlsConfig(t, "tls")}
 		dialer.Config.ServerName = name + ".etcd.etcd.svc.cluster.local"
 		for _, port := range []string{"2379", "2380"} {
 			eventually(t, 3*time.Minute, name+" presents the new certificate on port "+port, func() error {
