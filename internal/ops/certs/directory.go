@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/etcdinit/etcdinit/internal/base/atomicfile"
 	"github.com/etcdinit/etcdinit/internal/base/fsaccess"
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/base/smallfile"
@@ -121,11 +122,12 @@ func (d directory) replacePair(cert, key file, rename func(from, to string) erro
 	}
 	var staged []string
 	defer func() { remove(staged) }()
-	for _, content := range [][]byte{cert.content, key.content, oldCert} {
+	for _, f := range []file{cert, key, {name: cert.name, content: oldCert}} {
 		out, err := os.CreateTemp(string(d), ".etcdinit-*") // Its mode is 0600.
 		if err == nil {
 			staged = append(staged, out.Name())
-			err = writeAndClose(out, content)
+			inheritAccess(out, d.path(f.name))
+			err = writeAndClose(out, f.content)
 		}
 		if err != nil {
 			return writeError(certPath, err)
@@ -143,6 +145,20 @@ func (d directory) replacePair(cert, key file, rename func(from, to string) erro
 		return writeError(keyPath, errors.Join(err, rename(stagedOldCert, certPath)))
 	default:
 		return writeError(keyPath, errors.Join(err, os.Remove(certPath)))
+	}
+}
+
+// inheritAccess gives f the owner and the mode of the file that it will replace, because a running etcd may read that
+// file. If this user may not do so, or if all users can read the old key, f remains private.
+func inheritAccess(f *os.File, replaced string) {
+	info, err := os.Stat(replaced)
+	uid, gid, known := fsaccess.OwnerOf(replaced)
+	if err != nil || !known || atomicfile.GiveTo(f, atomicfile.Owner{UID: uid, GID: gid}) != nil {
+		return
+	}
+	keyIsExposed := filepath.Ext(replaced) == ".key" && info.Mode()&0o007 != 0
+	if !keyIsExposed {
+		_ = f.Chmod(info.Mode().Perm()) // Some file systems have no modes.
 	}
 }
 
