@@ -39,7 +39,7 @@ func (a Access) AdvertisedClientURLs(ctx context.Context, peerURLs []string, cli
 		}
 		var urls []string
 		for _, m := range list.Members {
-			for _, u := range client.WithoutDowngrade(EndpointsOf(m)) {
+			for _, u := range client.EndpointsOf(m) {
 				// Another host's socket or loopback address would lead to whatever runs here.
 				at, isTCP := hosturl.Split(u)
 				remoteLoopback := hosturl.Loopback(at.Host) && !hosturl.Loopback(hosturl.Host(peerURL))

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/etcdinit/etcdinit/internal/base/hosturl"
-	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/seed"
 )
 
@@ -18,7 +17,7 @@ func SharedURL(state *seed.State) string {
 		if m.ID == state.MemberID || m.IsLearner {
 			continue
 		}
-		urls := slices.Compact(slices.Sorted(slices.Values(etcdclient.EndpointsOf(m))))
+		urls := slices.Compact(slices.Sorted(slices.Values(hosturl.ClientEndpoints(m.ClientURLs, m.PeerURLs))))
 		if !slices.ContainsFunc(m.PeerURLs, isLoopback) {
 			urls = slices.DeleteFunc(urls, isLoopback)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/etcdinit/etcdinit/internal/base/etcdversion"
+	"github.com/etcdinit/etcdinit/internal/base/hosturl"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/start/decision"
 )
@@ -131,7 +132,8 @@ func (t *Tracker) checkKnownVersion(ctx context.Context) Cause {
 // It finds such keys only on members that serve the v2 API. A failed request does not block the join.
 func (t *Tracker) checkV2Keys(ctx context.Context) Cause {
 	for m := range t.voterStatuses(ctx) {
-		for _, endpoint := range etcdclient.TLSFirst(etcdclient.EndpointsOf(m)) {
+		// The request has no credentials, so it may use a plain URL.
+		for _, endpoint := range etcdclient.TLSFirst(hosturl.ClientEndpoints(m.ClientURLs, m.PeerURLs)) {
 			if has, err := t.conn.Cluster.HasV2Keys(ctx, endpoint); has && err == nil {
 				return Cause{Kind: V2Keys, Member: m}
 			}
