@@ -35,6 +35,9 @@ func (s *Starter) RecoverAdditions(t Task) Additions {
 func (s *Starter) rescueAdditions(t Task) Additions {
 	rescue := s.Derive(RecoverContainer, "rescue", "--rebirth", "--if-needed", "--output=json", "--etcd="+s.etcdBinary)
 	SetSetting(&rescue, "timeout", rescueTimeout)
+	// With a location, rescue refuses data that is older than a snapshot, and the user could not overrule that. recover compares
+	// by itself. An empty value also overrides one from envFrom.
+	setVariable(&rescue, "SNAPSHOT_LOCATION", "")
 	t.store(&rescue)
 	if s.IsExec() {
 		return Additions{Containers: []core.Container{rescue}}
@@ -53,7 +56,7 @@ func (s *Starter) rescueAdditions(t Task) Additions {
 	rescue.Command = []string{program}
 	rescue.VolumeMounts = append(rescue.VolumeMounts, core.VolumeMount{Name: programVolume, MountPath: programDir, ReadOnly: true})
 	if s.usesPluginInImage() {
-		unsetSetting(&rescue, "discovery") // etcd's discovery-srv setting applies instead.
+		unsetVariable(&rescue, VariableOf("discovery")) // etcd's discovery-srv setting applies instead.
 	}
 	volume := core.Volume{Name: programVolume, VolumeSource: core.VolumeSource{EmptyDir: &core.EmptyDirVolumeSource{}}}
 	return Additions{Containers: []core.Container{copier, rescue}, Volumes: []core.Volume{volume}}

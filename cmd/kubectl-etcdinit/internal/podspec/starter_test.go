@@ -107,6 +107,20 @@ func TestRecoverAdditions(t *testing.T) {
 	assert.Equal(t, "exec:cmdb", Setting(&added[1], "discovery"))
 }
 
+func TestRecoveryHasNoSnapshotLocation(t *testing.T) {
+	t.Parallel()
+	spec := testPodSpec(t)
+	own := &spec.InitContainers[0]
+	own.Env = append(own.Env, core.EnvVar{Name: "SNAPSHOT_LOCATION", Value: "s3://bucket/etcd/"})
+	for _, task := range []Task{{Container: RecoverContainer}, {Container: RecoverContainer, OldCluster: "c1", AtLeast: "2/7"}} {
+		rescue := &FindStarter(&spec).RecoverAdditions(task).Containers[1]
+		require.Equal(t, RecoverContainer, rescue.Name)
+		assert.Contains(t, variables(rescue), "SNAPSHOT_LOCATION=")
+		assert.NotContains(t, variables(rescue), "SNAPSHOT_LOCATION=s3://bucket/etcd/")
+	}
+	assert.Contains(t, variables(own), "SNAPSHOT_LOCATION=s3://bucket/etcd/", "the member keeps its own")
+}
+
 func FuzzFindStarter(f *testing.F) {
 	f.Add("etcdinit --log-level=info exec --size 3 -- etcd --name a")
 	f.Add("init --enable-auth --size")
