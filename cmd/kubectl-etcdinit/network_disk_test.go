@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -65,4 +66,68 @@ func TestRestoreWaitsForTheDiskOfTheBackups(t *testing.T) {
 		w.Locked(func() { w.BackupsAttachAt = time.Now().Add(6 * time.Minute) })
 		w.succeeds(restoreOldSnapshot)
 	})
+}
+
+// loseDisks is moveDisks for disks that no node can attach once they have left the dead ones.
+func (w *world) loseDisks(delay time.Duration, pods ...string) {
+	w.Locked(func() {
+		for _, pod := range pods {
+			w.Volumes[pod].StartError = `AttachVolume.Attach failed for volume "pv-` + pod + `" : the disk does not exist`
+		}
+	})
+	w.moveDisks(delay, pods...)
+}
+
+func TestTwoLostNetworkDisks(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseDisks(time.Minute, "etcd-1", "etcd-2")
+		r := w.runAs(user{patience: 3 * time.Minute}, "recover")
+		whileAttached, afterwards, hasReason := strings.Cut(r.text, "the disk does not exist")
+		require.True(t, hasReason)
+		assert.Contains(t, whileAttached, "out-of-service")
+		assert.NotContains(t, whileAttached, "etcdinit replace")
+		assert.NotContains(t, afterwards, "out-of-service")
+		assert.Contains(t, afterwards, "If its volume is lost, press Ctrl-C, run kubectl etcdinit replace etcd-1")
+
+		for _, pod := range []string{"etcd-1", "etcd-2"} {
+			began := time.Now()
+			assert.Regexp(t, `(?s)the disk does not exist.*`+claimPrompt, w.succeeds("replace "+pod, "data-"+pod))
+			assert.Less(t, time.Since(began), 30*time.Second, "by the simulated clock")
+		}
+		w.succeeds("recover --yes")
+		w.wantHealthy("c2", clusterRevision)
+	})
+}
+
+func TestStatusOfPodWithoutSandbox(t *testing.T) {
+	t.Parallel()
+	const missingSecret = `MountVolume.SetUp failed for volume "tls" : secret "etcd-tls" not found`
+	for name, test := range map[string]struct {
+		setUp                        func(*world)
+		reason                       string
+		advisesTaint, advisesReplace bool
+	}{
+		"a disk on a dead node": {setUp: func(w *world) { w.moveDisks(time.Hour, "etcd-1") }, reason: "Multi-Attach error", advisesTaint: true},
+		"a lost disk":           {setUp: func(w *world) { w.loseDisks(0, "etcd-1") }, reason: "the disk does not exist", advisesReplace: true},
+		"a missing Secret": {reason: missingSecret, setUp: func(w *world) {
+			w.SetVolumes(map[string]volume{"etcd-1": {Cluster: oldCluster, StartError: missingSecret}})
+		}},
+		"no access to events": {reason: "To see why", advisesTaint: true, setUp: func(w *world) {
+			w.Locked(func() { w.Denied = []string{"list events"} })
+			w.loseDisks(0, "etcd-1")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				test.setUp(w)
+				text := w.succeeds("status")
+				beforeTaint, _, advisesTaint := strings.Cut(text, "out-of-service")
+				assert.Contains(t, beforeTaint, test.reason)
+				assert.Contains(t, beforeTaint, "kubectl describe pod etcd-1")
+				assert.Equal(t, test.advisesTaint, advisesTaint)
+				assert.Equal(t, test.advisesReplace, strings.Contains(text, "etcdinit replace etcd-1"))
+			})
+		})
+	}
 }

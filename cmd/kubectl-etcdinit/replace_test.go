@@ -242,7 +242,7 @@ func TestReplaceOnNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {Cluster: oldCluster, IsNodeDown: true}})
-		const hint = "its node node-etcd-2 does not respond. Only if that node is powered off, run kubectl delete pod etcd-2 --force -n db"
+		const hint = "its node node-etcd-2 does not respond. Only if that node is powered off, run kubectl taint node node-etcd-2 "
 		assert.Contains(t, w.run("recover --yes").text, hint)
 		r := w.run("replace etcd-2", "data-etcd-2")
 		assert.True(t, r.wasInterrupted)

@@ -3,6 +3,7 @@
 package kubernetes
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -21,7 +22,7 @@ const (
 )
 
 // TestDeadNodes follows the runbook after the loss of one, two and all of the members' nodes, with their local volumes.
-// Each loss takes the forced deletion of the pods and one command.
+// Each loss takes the taint or the forced deletion of the pods, and one command.
 func TestDeadNodes(t *testing.T) {
 	firstInParallel(t, 0) // No member runs on the first node.
 	logDuration(t)
@@ -38,13 +39,11 @@ func TestDeadNodes(t *testing.T) {
 func replaceAfterOneNode(t *testing.T, o *operator, pool *nodePool) {
 	t.Log("One node dies while the client writes.")
 	o.during(t, "a dead node", func() {
-		node := pods(t, o.ns)[o.podName(1)].Spec.NodeName
 		pool.powerOff(t, o.ns, o.podName(1))
 		pool.addNodes(t, 1)
 		pool.awaitUnreachable(t, o.ns)
 		assert.Contains(t, o.wantDeadNodesInStatus(t, 1), "replace "+o.podName(1))
-		o.forceDeletion(t, 1)
-		bash.succeeds(t, edit(t, o.script(t, "taint"), `\bNODE\b`, node))
+		o.taintNodes(t, 1)
 	}).keptQuorum(t)
 	o.replace(t, 1)
 }
@@ -56,12 +55,13 @@ func recoverAfterTwoNodes(t *testing.T, o *operator, pool *nodePool) {
 	spec := o.spec(t)
 	oldCluster := o.clusterID(t)
 	pool.powerOff(t, o.ns, o.podName(0), o.podName(2))
+	o.wantNoReplaceUntilNodesAreMarked(t)
 	spare := pool.addNode(t)
 	pool.addVolume(t, spare)
 	pool.addVolume(t, spare)
 	pool.awaitUnreachable(t, o.ns)
 	assert.Contains(t, o.wantDeadNodesInStatus(t, 0, 2), "etcdinit recover")
-	o.forceDeletion(t, 0, 2)
+	o.taintNodes(t, 0, 2)
 
 	term := startInTerminal(t, o.script(t, "recover"))
 	o.confirmWithLostVolumes(t, term, 0, 2)
@@ -105,9 +105,33 @@ func (o *operator) wantDeadNodesInStatus(t *testing.T, numbers ...int) string {
 			continue
 		}
 		assert.Contains(t, line, "its node "+p.Spec.NodeName+" "+deadNodePhrase)
-		assert.Contains(t, line, "Only if that node is powered off, run kubectl delete pod "+name+" --force")
+		assert.Contains(t, line, "Only if that node is powered off, run kubectl taint node "+p.Spec.NodeName)
+		assert.Contains(t, line, "kubectl delete pod "+name+" --force")
 	}
 	return output
+}
+
+// wantNoReplaceUntilNodesAreMarked runs status throughout the time in which the pods of dead nodes still count as ready.
+func (o *operator) wantNoReplaceUntilNodesAreMarked(t *testing.T) {
+	t.Helper()
+	eventually(t, 4*time.Minute, "status suggests a recovery", func() error {
+		output := o.status(t)
+		require.NotContains(t, output, "etcdinit replace")
+		if !strings.Contains(output, "etcdinit recover") {
+			return errors.New(output)
+		}
+		return nil
+	})
+}
+
+// taintNodes taints the dead nodes of these pods as the runbook says, and waits until the StatefulSet has recreated the pods.
+func (o *operator) taintNodes(t *testing.T, numbers ...int) {
+	t.Helper()
+	before := pods(t, o.ns)
+	for _, name := range o.podNames(numbers) {
+		bash.succeeds(t, edit(t, o.script(t, "taint"), `\bNODE\b`, before[name].Spec.NodeName))
+	}
+	o.awaitSuccessors(t, before, numbers)
 }
 
 // forceDeletion deletes the pods of dead nodes as the runbook says, and waits until the StatefulSet has recreated them.
@@ -116,7 +140,14 @@ func (o *operator) forceDeletion(t *testing.T, numbers ...int) {
 	before := pods(t, o.ns)
 	for _, name := range o.podNames(numbers) {
 		startInTerminal(t, edit(t, o.script(t, "force"), `\bPOD\b`, name)).exits(t, 0)
-		eventually(t, 2*time.Minute, name+" is recreated", func() error {
+	}
+	o.awaitSuccessors(t, before, numbers)
+}
+
+func (o *operator) awaitSuccessors(t *testing.T, before map[string]pod, numbers []int) {
+	t.Helper()
+	for _, name := range o.podNames(numbers) {
+		eventually(t, 3*time.Minute, name+" is recreated", func() error {
 			p, exists := pods(t, o.ns)[name]
 			if !exists || p.Metadata.UID == before[name].Metadata.UID {
 				return fmt.Errorf("%s has no successor", name)

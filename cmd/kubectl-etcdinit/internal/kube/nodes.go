@@ -20,38 +20,43 @@ type nodeCache struct {
 }
 
 type cachedNode struct {
-	state  podstate.Node
-	readAt time.Time
+	state podstate.Node
+	// isGivenUp is set if the node is deleted or has the out-of-service taint, so that there is nothing left to taint.
+	isGivenUp bool
+	readAt    time.Time
 }
 
 // StateOf classifies a pod. It reads the node of a pod that is not ready.
 func (c *Cluster) StateOf(ctx context.Context, p *core.Pod) podstate.State {
 	node := podstate.NodeUnread
 	if p.Spec.NodeName != "" && !podstate.IsReady(p) {
-		node = c.readNode(ctx, p.Spec.NodeName)
+		node = c.readNode(ctx, p.Spec.NodeName).state
 	}
 	return podstate.Classify(p, node, time.Now())
 }
 
-func (c *Cluster) readNode(ctx context.Context, name string) podstate.Node {
+func (c *Cluster) readNode(ctx context.Context, name string) cachedNode {
 	c.nodes.mu.Lock()
 	cached := c.nodes.entries[name]
 	c.nodes.mu.Unlock()
 	if time.Since(cached.readAt) < pollInterval {
-		return cached.state
+		return cached
 	}
-	state := podstate.NodeUnread
 	node, err := c.client.CoreV1().Nodes().Get(ctx, name, meta.GetOptions{})
+	read := cachedNode{state: podstate.NodeUnread, readAt: time.Now()}
 	switch {
-	case apierrors.IsNotFound(err), err == nil && !responds(node):
-		state = podstate.NodeUnreachable
+	case apierrors.IsNotFound(err):
+		read.state, read.isGivenUp = podstate.NodeUnreachable, true
+	case err == nil && !responds(node):
+		read.state = podstate.NodeUnreachable
+		read.isGivenUp = slices.ContainsFunc(node.Spec.Taints, func(t core.Taint) bool { return t.Key == core.TaintNodeOutOfService })
 	case err == nil:
-		state = podstate.NodeResponds
+		read.state = podstate.NodeResponds
 	}
 	c.nodes.mu.Lock()
 	defer c.nodes.mu.Unlock()
-	c.nodes.entries[name] = cachedNode{state: state, readAt: time.Now()}
-	return state
+	c.nodes.entries[name] = read
+	return read
 }
 
 // responds reports whether the node's kubelet is alive. One that reports a problem sets Ready to False, and not to Unknown.

@@ -155,13 +155,25 @@ func TestStartupProbeDelaysReadiness(t *testing.T) {
 	assert.Equal(t, 30*time.Second, ReadinessDelay(&core.Pod{Spec: core.PodSpec{Containers: []core.Container{etcd}}}))
 }
 
-func TestAwaitsVolumesWithoutTheCondition(t *testing.T) {
+func TestLacksSandboxWithoutTheCondition(t *testing.T) {
 	t.Parallel()
 	p := &core.Pod{Status: core.PodStatus{Phase: core.PodPending}}
 	p.UID = "uid"
-	assert.False(t, AwaitsVolumes(p, time.Now()), "it has no node")
+	assert.False(t, LacksSandbox(p, time.Now()), "it has no node")
 	p.Spec.NodeName = "node"
-	assert.True(t, AwaitsVolumes(p, time.Now()))
+	assert.True(t, LacksSandbox(p, time.Now()))
 	p.Status.PodIP = "192.0.2.1"
-	assert.False(t, AwaitsVolumes(p, time.Now()))
+	assert.False(t, LacksSandbox(p, time.Now()))
+}
+
+func TestLacksSandboxCountsFromScheduling(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: meta.NewTime(now.Add(-time.Hour))}}
+	p.Status = core.PodStatus{Phase: core.PodPending, Conditions: []core.PodCondition{
+		{Type: core.PodScheduled, Status: core.ConditionTrue, LastTransitionTime: meta.NewTime(now)},
+		{Type: core.PodReadyToStartContainers, Status: core.ConditionFalse},
+	}}
+	assert.False(t, LacksSandbox(p, now), "it has only just got a node")
+	assert.True(t, LacksSandbox(p, now.Add(time.Minute)))
 }

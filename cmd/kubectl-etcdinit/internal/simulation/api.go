@@ -86,6 +86,8 @@ func (w *Cluster) serve(request *http.Request, path []string, body []byte) (code
 		return w.patchStatefulSet(body)
 	case "GET nodes":
 		return w.serveNodes(name)
+	case "GET events":
+		return http.StatusOK, w.listEvents(request.URL.Query().Get("fieldSelector"))
 	case "GET persistentvolumes":
 		return w.serveVolume(name)
 	case "GET controllerrevisions":

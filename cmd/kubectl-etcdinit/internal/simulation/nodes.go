@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -31,10 +32,14 @@ func (w *Cluster) serveNodes(name string) (code int, object any) {
 		if v.IsNodeDown {
 			ready.Status = core.ConditionUnknown
 		}
+		spec := core.NodeSpec{Unschedulable: v.HasNoNode}
+		if v.IsOutOfService {
+			spec.Taints = []core.Taint{{Key: core.TaintNodeOutOfService, Effect: core.TaintEffectNoExecute}}
+		}
 		if !slices.ContainsFunc(list.Items, func(n core.Node) bool { return n.Name == name }) {
 			list.Items = append(list.Items, core.Node{
 				ObjectMeta: meta.ObjectMeta{Name: name, Labels: map[string]string{core.LabelHostname: name, core.LabelTopologyZone: name}},
-				Spec:       core.NodeSpec{Unschedulable: v.HasNoNode}, Status: core.NodeStatus{Conditions: []core.NodeCondition{ready}},
+				Spec:       spec, Status: core.NodeStatus{Conditions: []core.NodeCondition{ready}},
 			})
 		}
 	}
@@ -66,6 +71,23 @@ func (w *Cluster) serveVolume(name string) (code int, object any) {
 		volume.Spec.NodeAffinity = &core.VolumeNodeAffinity{Required: &core.NodeSelector{NodeSelectorTerms: terms}}
 	}
 	return http.StatusOK, &volume
+}
+
+// listEvents returns the warning of the selected pod, if it gets no sandbox.
+func (w *Cluster) listEvents(selector string) *core.EventList {
+	var list core.EventList
+	for _, p := range w.LivePods() {
+		v := w.Volumes[p.Name]
+		if selector != "involvedObject.uid="+string(p.UID) || !v.keepsPodFromStarting() {
+			continue
+		}
+		event := core.Event{Type: core.EventTypeWarning, Message: v.StartError}
+		if time.Now().Before(v.AttachesAt) {
+			event.Message = `Multi-Attach error for volume "pv-` + p.Name + `" Volume is already exclusively attached to one node`
+		}
+		list.Items = append(list.Items, event)
+	}
+	return &list
 }
 
 // StopNode does what the node controller does to the pod of a node that has died: it changes only the condition Ready.

@@ -9,14 +9,20 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
-// podFacts are what the next step depends on.
+// podFacts are what status shows of a pod, and what the next step depends on.
 type podFacts struct {
-	name           string
-	state          podstate.State
-	needsCancel    bool
-	hasCommitted   bool // it refuses to start for that reason
-	hasStartedEtcd bool // etcd's container is running
+	name            string
+	description     string
+	state           podstate.State
+	needsCancel     bool
+	hasCommitted    bool // it refuses to start for that reason
+	hasStartedEtcd  bool // etcd's container is running
+	defersToBackups bool // it is empty, and starts no cluster because there may be snapshots
+	mayBeDead       bool // it is ready, but its kubelet has not responded
 }
+
+// mayOnlyLackQuorum reports whether the pod is in the state of a healthy member whose peers are down.
+func (p podFacts) mayOnlyLackQuorum() bool { return p.state == podstate.Waiting && p.hasStartedEtcd }
 
 // nextSteps says which command to run next.
 func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) string) []string {
@@ -29,10 +35,9 @@ func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) stri
 		return p.state.IsRestarting() || p.state == podstate.Missing && len(unready) == 1
 	}
 	restarting := lists.Filter(unready, isRestarting)
-	down := lists.Filter(unready, func(p podFacts) bool {
-		onlyLacksQuorum := !hasQuorum && p.state == podstate.Waiting && p.hasStartedEtcd
-		return !isRestarting(p) && !onlyLacksQuorum
-	})
+	down := lists.Filter(unready, func(p podFacts) bool { return !isRestarting(p) && (hasQuorum || !p.mayOnlyLackQuorum()) })
+	mayBeDead := lists.Filter(pods, func(p podFacts) bool { return p.mayBeDead })
+	isQuorumInDoubt := hasQuorum && len(pods)-len(unready)-len(mayBeDead) <= len(pods)/2
 	awaitsRestart := len(restarting) > 0 && (len(down) == 0 || !hasQuorum && len(pods)-len(down) > len(pods)/2)
 	switch {
 	case len(pods) == 0:
@@ -47,6 +52,14 @@ func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) stri
 		return []string{step("Some pods still have a restore or a recovery that the StatefulSet no longer has. To restart them", "cancel")}
 	case len(unready) == 0:
 		return []string{step("All pods are ready. If the data is bad", "restore")}
+	case !slices.ContainsFunc(pods, func(p podFacts) bool { return !p.defersToBackups }):
+		return []string{
+			"All volumes are empty, and the members start no new cluster, because the backups may have their data.",
+			`If this cluster has never run, follow "Start without backups" in the manual's install-kubernetes.md.`,
+			step("Otherwise check that the pods have the right PVCs. If all data is lost", "restore"),
+		}
+	case isQuorumInDoubt:
+		return []string{step("The node of "+mayBeDead[0].name+" may have just failed, so the quorum is unknown. Check again in a minute", "status")}
 	case awaitsRestart && restarting[0].state == podstate.Missing:
 		return []string{restarting[0].name + " does not exist, which lasts only a moment in a rollout. Otherwise run the command in its line."}
 	case awaitsRestart:

@@ -17,7 +17,8 @@ func TestNextSteps(t *testing.T) {
 		"ready": {state: podstate.Ready}, "restarting": {state: podstate.Restarting}, "terminating": {state: podstate.Terminating},
 		"missing": {state: podstate.Missing}, "refused": {state: podstate.Refused}, "crashing": {state: podstate.Crashing, hasStartedEtcd: true},
 		"dead": {state: podstate.Unreachable, hasStartedEtcd: true}, "waiting": {state: podstate.Waiting},
-		"unready":   {state: podstate.Waiting, hasStartedEtcd: true},
+		"unready": {state: podstate.Waiting, hasStartedEtcd: true},
+		"stale":   {state: podstate.Ready, mayBeDead: true}, "empty": {state: podstate.Restarting, defersToBackups: true},
 		"committed": {state: podstate.Refused, hasCommitted: true}, "held": {state: podstate.Held, needsCancel: true},
 	}
 	suggested := func(unfinished podspec.Task, states string) string {
@@ -47,6 +48,12 @@ func TestNextSteps(t *testing.T) {
 		"ready ready refused":                  "replace c",
 		"ready ready unready":                  "replace c",
 		"ready ready ready restarting unready": "replace e",
+		"stale stale unready":                  "status",
+		"stale ready ready unready unready":    "status",
+		"stale ready ready ready unready":      "replace e",
+		"empty empty empty":                    "restore",
+		"empty empty dead":                     "status",
+		"empty dead dead":                      "recover, restore",
 		"ready dead ready":                     "replace b",
 		"ready ready ready refused committed":  "replace e",
 		"ready ready refused refused":          "recover, restore",

@@ -78,7 +78,7 @@ func (r *Runner) stalePods(s Stage) map[types.UID]bool {
 func (r *Runner) extendRescue(s Stage, stale map[types.UID]bool) {
 	now, isMoving := time.Now(), false
 	for _, p := range r.cluster.Pods {
-		if podstate.AwaitsVolumes(p, now) {
+		if podstate.LacksSandbox(p, now) {
 			history := r.historyOf(p.Name)
 			history.awaitedSince = cmp.Or(history.awaitedSince, now)
 			isMoving = isMoving || now.Sub(history.awaitedSince) < podstate.DetachTime
