@@ -112,7 +112,7 @@ func (c *command) confirmDespiteOtherDeletion(ctx context.Context, d output.Disk
 		q := task.LastCopyQuestion(d, plan.claims, "")
 		q.Warnings = slices.Insert(q.Warnings, 0, "The PVC "+claim+" is already being deleted, so "+p.Name+" loses its data when it restarts. "+
 			"If "+d.Pod+" is running or can be brought back, answer no, and first run "+c.cluster.CommandLine("replace", p.Name)+".")
-		if err := c.runner.Confirm(ctx, q); err != nil {
+		if err := c.prompter.Confirm(ctx, q); err != nil {
 			return err
 		}
 		return c.checkBeforeDeletion(ctx, d.Pod, markKey)

@@ -35,13 +35,24 @@ type Options struct {
 type command struct {
 	cluster *kube.Cluster
 	user    *console.Console
-	runner  *task.Runner
 	options Options
+
+	prompter *task.Prompter
+	volumes  *task.Volumes
+	waiter   *task.Waiter
+	results  *task.Results
+	runner   *task.Runner
 }
 
 // Run is the command restore.
 func Run(ctx context.Context, cluster *kube.Cluster, o Options) error {
-	c := &command{cluster: cluster, user: cluster.User, runner: task.NewRunner(cluster, o.Yes), options: o}
+	prompter := task.NewPrompter(cluster, o.Yes)
+	volumes := task.NewVolumes(cluster, prompter)
+	c := &command{
+		cluster: cluster, user: cluster.User, options: o,
+		prompter: prompter, volumes: volumes, waiter: task.NewWaiter(cluster), results: task.NewResults(cluster),
+		runner: task.NewRunner(cluster, prompter, volumes),
+	}
 	return c.restore(ctx)
 }
 
@@ -59,7 +70,7 @@ func (c *command) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	newCluster, err := c.runner.RestoredCluster(ctx, facts.unfinished)
+	newCluster, err := c.results.RestoredCluster(ctx, facts.unfinished)
 	if err != nil {
 		return err
 	}
@@ -144,11 +155,11 @@ func (c *command) chooseSnapshot(ctx context.Context, files output.Listing, name
 // reportRecentRestore recognises a command that repeats a restore which has just finished. Restoring
 // again would discard the writes that were made since.
 func (c *command) reportRecentRestore(ctx context.Context, snapshot output.SnapshotFile) (isRepeated bool, err error) {
-	recent := c.runner.RecentTask()
+	recent := c.results.RecentTask()
 	if !output.IsSameSnapshot(recent.Snapshot, snapshot.Path) {
 		return false, nil
 	}
-	newCluster, err := c.runner.RestoredCluster(ctx, recent)
+	newCluster, err := c.results.RestoredCluster(ctx, recent)
 	if newCluster == "" {
 		return false, err
 	}
@@ -160,15 +171,15 @@ func (c *command) reportRecentRestore(ctx context.Context, snapshot output.Snaps
 
 // requestRestore checks the volumes, asks the user, and puts the task into the StatefulSet.
 func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspec.BackupJob) (podspec.Task, error) {
-	err := c.runner.AwaitProbes(ctx)
+	err := c.waiter.AwaitProbes(ctx)
 	if err == nil {
-		f.disks, err = c.runner.InspectAll(ctx, c.cluster.Pods)
+		f.disks, err = c.volumes.InspectAll(ctx, c.cluster.Pods)
 	}
 	if err == nil {
 		err = c.checkNotRestored(ctx, f.unfinished)
 	}
 	if err == nil {
-		f.disks, err = c.runner.ConfirmTerminatingClaims(ctx, f.disks)
+		f.disks, err = c.volumes.ConfirmTerminatingClaims(ctx, f.disks)
 	}
 	if err == nil {
 		f.previous, err = c.cluster.PreviousTask(ctx)
@@ -177,7 +188,7 @@ func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspe
 		return podspec.Task{}, err
 	}
 	for i, d := range f.disks {
-		if d.IsUnread() && c.runner.HasEmptied(d.Pod) { // Its new volume is unread until it has been provisioned.
+		if d.IsUnread() && c.volumes.HasEmptied(d.Pod) { // Its new volume is unread until it has been provisioned.
 			f.disks[i] = output.Disk{Pod: d.Pod, Kind: output.DiskEmpty}
 		}
 	}
@@ -196,7 +207,7 @@ func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspe
 	if f.needsConfirmation(t, q) {
 		q.Warnings = slices.Concat(q.Warnings, podspec.SnapshotOwnerWarnings(&c.cluster.Set.Spec.Template.Spec, c.cluster.Starter, b),
 			backup.PruneWarnings(ctx, c.cluster, b, f.files, f.snapshot))
-		if err := c.runner.Confirm(ctx, q); err != nil {
+		if err := c.prompter.Confirm(ctx, q); err != nil {
 			return podspec.Task{}, err
 		}
 	}
@@ -211,7 +222,7 @@ func (c *command) requestRestore(ctx context.Context, f *restoreFacts, b *podspe
 }
 
 func (c *command) checkNotRestored(ctx context.Context, unfinished podspec.Task) error {
-	newCluster, err := c.runner.RestoredCluster(ctx, unfinished)
+	newCluster, err := c.results.RestoredCluster(ctx, unfinished)
 	if newCluster != "" {
 		return restoredMeanwhileError{newCluster: newCluster}
 	}
@@ -220,7 +231,7 @@ func (c *command) checkNotRestored(ctx context.Context, unfinished podspec.Task)
 
 // prepareForRestore checks what has changed during the question, and saves the current data of a cluster that is serving.
 func (c *command) prepareForRestore(ctx context.Context, f *restoreFacts, b *podspec.BackupJob) error {
-	if err := c.runner.AwaitProbes(ctx); err != nil {
+	if err := c.waiter.AwaitProbes(ctx); err != nil {
 		return err
 	}
 	if err := c.checkNotRestored(ctx, f.unfinished); err != nil {
@@ -234,7 +245,7 @@ func (c *command) prepareForRestore(ctx context.Context, f *restoreFacts, b *pod
 			"if you still want to restore the snapshot, run the command again")
 	}
 	if c.cluster.AllPodsReady() && !f.unfinished.Exists() {
-		if err := c.runner.AwaitAvailable(ctx); err != nil {
+		if err := c.waiter.AwaitAvailable(ctx); err != nil {
 			return err
 		}
 	}

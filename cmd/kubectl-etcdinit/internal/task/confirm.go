@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 )
 
 const claimsPrompt = "Type the names of the PVCs to delete"
@@ -24,9 +25,18 @@ type Question struct {
 	Name, Noun string
 }
 
+// Prompter asks the user to confirm a step.
+type Prompter struct {
+	cluster *kube.Cluster
+	yes     bool // the value of --yes
+}
+
+// NewPrompter returns a prompter. yes answers each question that does not ask for a name.
+func NewPrompter(c *kube.Cluster, yes bool) *Prompter { return &Prompter{cluster: c, yes: yes} }
+
 // CheckCanConfirm fails if nobody could answer a confirmation.
-func (r *Runner) CheckCanConfirm() error {
-	if r.yes || r.user.IsTerminal {
+func (p *Prompter) CheckCanConfirm() error {
+	if p.yes || p.cluster.User.IsTerminal {
 		return nil
 	}
 	return console.WithHints("this command needs a confirmation, but its input is not a terminal. Nothing was changed",
@@ -34,8 +44,8 @@ func (r *Runner) CheckCanConfirm() error {
 }
 
 // Confirm returns ErrNotConfirmed unless the user agrees.
-func (r *Runner) Confirm(ctx context.Context, q Question) error {
-	if err := r.show(q); err != nil {
+func (p *Prompter) Confirm(ctx context.Context, q Question) error {
+	if err := p.show(q); err != nil {
 		return err
 	}
 	prompt, expected := "Type the name of the "+q.Noun+" to continue", sortedWords(q.Name)
@@ -43,12 +53,12 @@ func (r *Runner) Confirm(ctx context.Context, q Question) error {
 	case len(expected) > 1:
 		prompt = claimsPrompt
 	case len(expected) == 1:
-	case r.yes:
+	case p.yes:
 		return nil
 	default:
 		prompt, expected = "Type yes to continue", []string{"yes"}
 	}
-	answer, err := r.askWords(ctx, prompt)
+	answer, err := p.askWords(ctx, prompt)
 	if err == nil && !slices.Equal(answer, expected) {
 		return ErrNotConfirmed
 	}
@@ -56,20 +66,20 @@ func (r *Runner) Confirm(ctx context.Context, q Question) error {
 }
 
 // show prints a question without its prompt. It fails if nobody could answer.
-func (r *Runner) show(q Question) error {
-	if err := r.CheckCanConfirm(); err != nil {
+func (p *Prompter) show(q Question) error {
+	if err := p.CheckCanConfirm(); err != nil {
 		return err
 	}
-	r.user.Say("\n  context      %s\n  namespace    %s\n  StatefulSet  %s\n  action       %s\n  lost         %s\n",
-		r.cluster.ContextName, r.cluster.Set.Namespace, r.cluster.Set.Name, q.Action, q.Loss)
+	p.cluster.User.Say("\n  context      %s\n  namespace    %s\n  StatefulSet  %s\n  action       %s\n  lost         %s\n",
+		p.cluster.ContextName, p.cluster.Set.Namespace, p.cluster.Set.Name, q.Action, q.Loss)
 	for _, warning := range q.Warnings {
-		r.user.Warn("%s\n", strings.TrimSpace(warning))
+		p.cluster.User.Warn("%s\n", strings.TrimSpace(warning))
 	}
 	return nil
 }
 
-func (r *Runner) askWords(ctx context.Context, prompt string) ([]string, error) {
-	answer, err := r.user.Ask(ctx, prompt)
+func (p *Prompter) askWords(ctx context.Context, prompt string) ([]string, error) {
+	answer, err := p.cluster.User.Ask(ctx, prompt)
 	return sortedWords(answer), err
 }
 

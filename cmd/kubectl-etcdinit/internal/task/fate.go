@@ -10,6 +10,7 @@ import (
 	core "k8s.io/api/core/v1"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
@@ -36,7 +37,8 @@ const (
 // fateCheck finds out what a cancelled task has done. The members can complete it until they are restarted, so
 // the check has one part before the task is removed, and one after the restarts.
 type fateCheck struct {
-	task podspec.Task
+	cluster *kube.Cluster
+	task    podspec.Task
 	// disks are the volumes before the restarts. One on which etcd was running has what the pod's task has printed.
 	disks []output.Disk
 	// bystanders are the pods that had not restarted for the task.
@@ -46,10 +48,11 @@ type fateCheck struct {
 }
 
 // beginFateCheck reads the logs of the task. One that cannot be read must not prevent a cancel.
-func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, disks []output.Disk) fateCheck {
-	check := fateCheck{task: unfinished, disks: slices.Clone(disks)}
+func beginFateCheck(ctx context.Context, c *kube.Cluster, unfinished podspec.Task, disks []output.Disk) *fateCheck {
+	results := NewResults(c)
+	check := &fateCheck{cluster: c, task: unfinished, disks: slices.Clone(disks)}
 	for i, d := range disks {
-		p := r.cluster.Pod(d.Pod)
+		p := c.Pod(d.Pod)
 		t := podspec.TaskOf(&p.Spec)
 		if unfinished.Exists() && !t.Exists() && d.Kind == output.DiskInUse {
 			check.bystanders = append(check.bystanders, p)
@@ -59,33 +62,19 @@ func (r *Runner) beginFateCheck(ctx context.Context, unfinished podspec.Task, di
 		}
 		if d.Kind == output.DiskInUse {
 			var printed output.Disk
-			_, _, err := r.ReadResult(ctx, p, t.ResultContainer(), &printed)
+			_, _, err := results.ReadResult(ctx, p, t.ResultContainer(), &printed)
 			check.lacksLog = check.lacksLog || err != nil
 			check.disks[i].ClusterID, check.disks[i].DataDir = printed.ClusterID, printed.DataDir
 		}
 	}
-	restored, _ := r.RestoredCluster(ctx, check.task)
-	recovered, _ := r.RecoveryResult(ctx, check.task)
+	restored, _ := results.RestoredCluster(ctx, check.task)
+	recovered, _ := results.RecoveryResult(ctx, check.task)
 	check.wasReplaced = restored != "" || recovered != nil
 	return check
 }
 
-// checkPreviousTask reports whether the StatefulSet's history has no task, or the latest one is a dry run. The history does not show
-// whether a task was finished or cancelled, and a cancel that was interrupted or came too late leaves no other trace.
-func (r *Runner) checkPreviousTask(ctx context.Context) (dataRemains bool, err error) {
-	previous, err := r.cluster.PreviousTask(ctx)
-	switch {
-	case err != nil:
-		return false, err
-	case !previous.Exists(), previous.IsDryRun():
-		return true, nil
-	}
-	r.user.Say("An earlier %s was finished or cancelled.", previous.Command())
-	return r.reportFate(fateCheck{}, fateUnknown), nil
-}
-
 // fateSoFar returns what is known before the pods have restarted.
-func (f fateCheck) fateSoFar() dataFate {
+func (f *fateCheck) fateSoFar() dataFate {
 	switch {
 	case f.wasReplaced:
 		return fateReplaced
@@ -97,27 +86,27 @@ func (f fateCheck) fateSoFar() dataFate {
 
 // mayHaveUnrelatedCluster reports whether a volume may have had neither the task's old cluster nor its result, as after
 // a wrong --cluster-id. The ID of the running cluster then proves nothing.
-func (f fateCheck) mayHaveUnrelatedCluster() bool {
+func (f *fateCheck) mayHaveUnrelatedCluster() bool {
 	return f.lacksLog || slices.ContainsFunc(f.disks, func(d output.Disk) bool {
 		return d.ClusterID != "" && d.ClusterID != f.task.OldCluster && !f.task.HasWritten(d)
 	})
 }
 
-// endFateCheck returns any fate but fateUnchanged. Only as a last resort does it need a quorum or DNS.
-func (r *Runner) endFateCheck(ctx context.Context, check fateCheck) dataFate {
-	isStillThere := func(p *core.Pod) bool { return r.cluster.Pod(p.Name).UID == p.UID }
+// end returns any fate but fateUnchanged. Only as a last resort does it need a quorum or DNS.
+func (f *fateCheck) end(ctx context.Context) dataFate {
+	isStillThere := func(p *core.Pod) bool { return f.cluster.Pod(p.Name).UID == p.UID }
 	switch {
-	case check.fateSoFar() != fateUnknown:
-		return check.fateSoFar()
-	case !check.task.Exists(), len(check.disks) == 0, r.cluster.Refresh(ctx) != nil:
+	case f.fateSoFar() != fateUnknown:
+		return f.fateSoFar()
+	case !f.task.Exists(), len(f.disks) == 0, f.cluster.Refresh(ctx) != nil:
 		return fateUnknown
-	case slices.ContainsFunc(check.bystanders, isStillThere):
+	case slices.ContainsFunc(f.bystanders, isStillThere):
 		return fateKept
 	}
 	fate := fateKept
-	withoutData := lists.Filter(check.disks, func(d output.Disk) bool { return !d.HasData() })
-	for _, before := range slices.Concat(lists.Filter(check.disks, output.Disk.HasData), withoutData) {
-		switch own := r.fateOfVolume(ctx, check.task, before); own {
+	withoutData := lists.Filter(f.disks, func(d output.Disk) bool { return !d.HasData() })
+	for _, before := range slices.Concat(lists.Filter(f.disks, output.Disk.HasData), withoutData) {
+		switch own := f.fateOfVolume(ctx, before); own {
 		case fateKept, fateReplaced:
 			return own
 		case fateUnknown:
@@ -125,23 +114,24 @@ func (r *Runner) endFateCheck(ctx context.Context, check fateCheck) dataFate {
 		case fateUnchanged:
 		}
 	}
-	if fate == fateUnknown && check.task.OldCluster != "" && !check.mayHaveUnrelatedCluster() {
-		return r.fateOfRunningCluster(ctx, check.task)
+	if fate == fateUnknown && f.task.OldCluster != "" && !f.mayHaveUnrelatedCluster() {
+		return f.fateOfRunningCluster(ctx)
 	}
 	return fate
 }
 
-func (r *Runner) fateOfVolume(ctx context.Context, t podspec.Task, before output.Disk) dataFate {
+func (f *fateCheck) fateOfVolume(ctx context.Context, before output.Disk) dataFate {
+	t := f.task
 	if t.OldCluster == "" && before.ClusterID != "" && !t.HasWritten(before) {
 		return fateKept // A restore to empty volumes cannot begin while one has data.
 	}
-	now := inspect.Volume(ctx, r.cluster, r.cluster.Pod(before.Pod))
+	now := inspect.Volume(ctx, f.cluster, f.cluster.Pod(before.Pod))
 	if now.Kind != output.DiskInUse || t.OldCluster == "" || before.ClusterID != t.OldCluster {
 		return fateOfDisk(t, now)
 	}
 	// inspect cannot read a directory that etcd is using, but it can look for the one to which the old data would have moved.
 	oldDataDir := path.Join(before.DataDir, oldDataPrefix+t.OldCluster)
-	oldData, err := inspect.Run(ctx, r.cluster, before.Pod, inspect.SelectDataDir(oldDataDir, "" /* walDir */))
+	oldData, err := inspect.Run(ctx, f.cluster, before.Pod, inspect.SelectDataDir(oldDataDir, "" /* walDir */))
 	switch {
 	case err != nil:
 		return fateUnknown
@@ -165,39 +155,22 @@ func fateOfDisk(t podspec.Task, d output.Disk) dataFate {
 }
 
 // fateOfRunningCluster asks for the cluster's ID. The members have just restarted, so a DNS cache can delay the answer.
-func (r *Runner) fateOfRunningCluster(ctx context.Context, t podspec.Task) dataFate {
-	deadline := time.Now().Add(inspect.QuorumPatience + podstate.ReadinessDelay(&core.Pod{Spec: r.cluster.Set.Spec.Template.Spec}))
+func (f *fateCheck) fateOfRunningCluster(ctx context.Context) dataFate {
+	deadline := time.Now().Add(inspect.QuorumPatience + podstate.ReadinessDelay(&core.Pod{Spec: f.cluster.Set.Spec.Template.Spec}))
 	var id string
-	_ = r.cluster.Poll(ctx, func() (bool, error) { // After an error, id remains empty.
-		if ready := lists.Filter(r.cluster.Pods, podstate.IsReady); len(ready) > 0 {
-			report, _ := inspect.Members(ctx, r.cluster, ready[0].Name)
+	_ = f.cluster.Poll(ctx, func() (bool, error) { // After an error, id remains empty.
+		if ready := lists.Filter(f.cluster.Pods, podstate.IsReady); len(ready) > 0 {
+			report, _ := inspect.Members(ctx, f.cluster, ready[0].Name)
 			id = report.ClusterID
 		}
-		r.user.ShowWait("the members", func() string { return "they have not reported their cluster's ID" })
+		f.cluster.User.ShowWait("the members", func() string { return "they have not reported their cluster's ID" })
 		return id != "" || time.Now().After(deadline), nil
 	})
 	switch id {
 	case "":
 		return fateUnknown
-	case t.OldCluster:
+	case f.task.OldCluster:
 		return fateKept
 	}
 	return fateReplaced
-}
-
-func (r *Runner) reportFate(check fateCheck, fate dataFate) (dataRemains bool) {
-	advice := "Before any client starts, check your keys, compare them with " + r.cluster.CommandLine("snapshot", "list") + ", and run " +
-		r.cluster.CommandLine("snapshot", "save") + "."
-	switch {
-	case fate == fateReplaced:
-		r.user.Warn("It was too late to cancel, because the members had already replaced their data. %s", advice)
-	case fate != fateKept:
-		r.user.Warn("Cannot check whether the members had already replaced their data. %s", advice)
-	case !slices.ContainsFunc(check.disks, output.Disk.HasData):
-		r.user.Warn("Nothing was restored or recovered, and no volume is known to have the old data.")
-	default:
-		r.user.Say("The old data remains: no member has replaced it.")
-		return true
-	}
-	return false
 }

@@ -6,7 +6,6 @@ import (
 
 	core "k8s.io/api/core/v1"
 
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
@@ -16,34 +15,21 @@ func (r *Runner) AwaitReady(ctx context.Context, t podspec.Task) error {
 	return r.Follow(ctx, Stage{Task: t, Pods: r.cluster.Pods, IsDone: func(p *core.Pod) (bool, error) { return podstate.IsReady(p), nil }})
 }
 
-// AwaitAvailable waits until all pods have been ready for minReadySeconds. If the template changed earlier,
-// Kubernetes could restart several of them at once.
-func (r *Runner) AwaitAvailable(ctx context.Context) error {
-	return r.cluster.Poll(ctx, func() (bool, error) {
-		for _, p := range lists.Filter(r.cluster.Pods, func(p *core.Pod) bool { return !podstate.IsReady(p) }) {
-			if err := r.KeepWaitingFor(ctx, p); err != nil {
-				return false, err
-			}
-		}
-		return r.cluster.AllPodsReady() && r.isMinReadyOver(), nil
-	})
-}
-
 // Finish removes a task that all pods have completed. problem is what went wrong since then, or nil.
 func (r *Runner) Finish(ctx context.Context, t podspec.Task, problem error) error {
-	if err := r.AwaitAvailable(ctx); err != nil {
+	if err := r.waiter.AwaitAvailable(ctx); err != nil {
 		return errors.Join(err, problem)
 	}
 	if err := r.cluster.ReleaseAll(ctx); err != nil { // An interrupted cancel may have held a pod that was not restarted since.
 		return errors.Join(err, problem)
 	}
-	if err := r.removeTask(ctx, t); err != nil {
+	if err := r.rollout.removeTask(ctx, t); err != nil {
 		return errors.Join(err, problem)
 	}
-	r.WarnOfSharedNode()
+	WarnOfSharedNode(r.cluster)
 	if problem != nil {
 		return problem
 	}
-	r.user.Say("Check your keys, and start the clients.")
+	r.cluster.User.Say("Check your keys, and start the clients.")
 	return nil
 }

@@ -1,9 +1,7 @@
 package task
 
 import (
-	"cmp"
 	"context"
-	"time"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
@@ -43,17 +41,17 @@ func (r *Runner) Follow(ctx context.Context, s Stage) error {
 		}
 		for _, p := range unfinished {
 			if stale[p.UID] {
-				r.ShowWaitForPod(ctx, p)
-			} else if err := r.KeepWaitingFor(ctx, p); err != nil {
+				r.waiter.ShowWaitForPod(ctx, p)
+			} else if err := r.waiter.KeepWaitingFor(ctx, p); err != nil {
 				return false, err
 			}
 		}
 		if !s.OffersLostVolumes {
 			return false, nil
 		}
-		hasAsked, err := r.offerLostVolumes(ctx)
+		hasAsked, err := r.volumes.offerLostVolumes(ctx)
 		if hasAsked && err == nil { // The other pods' time limit may have passed during the question.
-			err = r.AwaitProbes(ctx)
+			err = r.waiter.AwaitProbes(ctx)
 			if !r.cluster.MostPodsReady() {
 				stale = r.stalePods(s)
 			}
@@ -76,16 +74,11 @@ func (r *Runner) stalePods(s Stage) map[types.UID]bool {
 // extendRescue marks the pods as stale whose recovery is about to time out while a network disk may still be moving.
 // etcd does not run in these pods, so their restart stops nothing.
 func (r *Runner) extendRescue(s Stage, stale map[types.UID]bool) {
-	now, isMoving := time.Now(), false
-	for _, p := range r.cluster.Pods {
-		if podstate.LacksSandbox(p, now) {
-			history := r.historyOf(p.Name)
-			history.awaitedSince = cmp.Or(history.awaitedSince, now)
-			isMoving = isMoving || now.Sub(history.awaitedSince) < podstate.DetachTime
-		}
+	if !r.volumes.anyMayBeMoving() {
+		return
 	}
 	for _, earlier := range s.Pods {
-		if p := r.cluster.Pod(earlier.Name); isMoving && podstate.RunTime(p, podspec.RecoverContainer) > podspec.RescueRenewal {
+		if p := r.cluster.Pod(earlier.Name); podstate.RunTime(p, podspec.RecoverContainer) > podspec.RescueRenewal {
 			stale[p.UID] = true
 		}
 	}
@@ -98,7 +91,7 @@ func (r *Runner) advance(ctx context.Context, s Stage, stale, done map[types.UID
 		hasTask := podstate.IsLive(p) && !stale[p.UID] && podspec.TaskOf(&p.Spec) == s.Task
 		if hasTask && !done[p.UID] && r.cluster.StateOf(ctx, p) != podstate.Unreachable {
 			if podstate.HasStartedTask(p) {
-				r.historyOf(p.Name).wasRead = true
+				r.volumes.markRead(p.Name)
 			}
 			if done[p.UID], err = s.IsDone(p); err != nil {
 				return nil, err

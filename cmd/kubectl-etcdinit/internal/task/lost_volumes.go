@@ -21,22 +21,22 @@ var ErrVolumesEmptied = errors.New("volumes were emptied")
 
 // offerLostVolumes asks whether to empty the volumes that seem to be lost with their nodes, because a task needs every pod.
 // It reports whether it has asked, which may have taken long. If it has deleted a volume, it returns ErrVolumesEmptied.
-func (r *Runner) offerLostVolumes(ctx context.Context) (hasAsked bool, err error) {
-	if r.yes || !slices.ContainsFunc(r.cluster.Pods, podstate.HasLongBeenUnschedulable) || !r.allPodsHaveTask(r.cluster.Pods) {
+func (v *Volumes) offerLostVolumes(ctx context.Context) (hasAsked bool, err error) {
+	if v.prompter.yes || !slices.ContainsFunc(v.cluster.Pods, podstate.HasLongBeenUnschedulable) || !v.allPodsHaveTask(v.cluster.Pods) {
 		return false, nil
 	}
-	for _, p := range slices.Clone(r.cluster.Pods) {
-		history := r.historyOf(p.Name)
+	for _, p := range slices.Clone(v.cluster.Pods) {
+		history := v.historyOf(p.Name)
 		if history.wasOffered || time.Since(history.checkedAt) < console.ProgressInterval {
 			continue
 		}
 		history.checkedAt = time.Now()
-		checkLost := func() error { return r.checkVolumeSeemsLost(ctx, p.Name) }
-		if checkLost() != nil || r.cluster.CheckPermissions(ctx, []kube.Permission{kube.DeleteClaimsPermission}) != nil {
+		checkLost := func() error { return v.checkVolumeSeemsLost(ctx, p.Name) }
+		if checkLost() != nil || v.cluster.CheckPermissions(ctx, []kube.Permission{kube.DeleteClaimsPermission}) != nil {
 			continue
 		}
 		history.wasOffered, hasAsked = true, true
-		refusal := r.EmptyVolume(ctx, p.Name, checkLost)
+		refusal := v.EmptyVolume(ctx, p.Name, checkLost)
 		if history.wasEmptied = refusal == nil; history.wasEmptied {
 			err = ErrVolumesEmptied
 			continue
@@ -44,25 +44,25 @@ func (r *Runner) offerLostVolumes(ctx context.Context) (hasAsked bool, err error
 		if ctx.Err() != nil {
 			return true, ctx.Err()
 		}
-		r.user.Say("Still waiting for %s: %s.", p.Name, console.FirstLine(refusal))
+		v.cluster.User.Say("Still waiting for %s: %s.", p.Name, console.FirstLine(refusal))
 	}
 	return hasAsked, err
 }
 
 // checkVolumeSeemsLost fails unless recover and restore may ask about the pod's volume.
-func (r *Runner) checkVolumeSeemsLost(ctx context.Context, pod string) error {
+func (v *Volumes) checkVolumeSeemsLost(ctx context.Context, pod string) error {
 	switch {
-	case r.cluster.MostPodsReady(): // replace then has a safer way to empty the volume.
+	case v.cluster.MostPodsReady(): // replace then has a safer way to empty the volume.
 		return errors.New("the cluster has a quorum again")
-	case r.historyOf(pod).wasRead, r.cluster.StateOf(ctx, r.cluster.Pod(pod)) != podstate.Unschedulable:
+	case v.historyOf(pod).wasRead, v.cluster.StateOf(ctx, v.cluster.Pod(pod)) != podstate.Unschedulable:
 		return errors.New("its volume may be usable after all")
 	}
-	claims, err := r.cluster.ClaimsOf(ctx, pod)
+	claims, err := v.cluster.ClaimsOf(ctx, pod)
 	if err != nil {
 		return err
 	}
-	claims = lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return r.mayHoldData(pod, claim) })
-	if location := inspect.LocateVolumes(ctx, r.cluster, claims); !location.SeemsLost {
+	claims = lists.Filter(claims, func(claim *core.PersistentVolumeClaim) bool { return v.mayHoldData(pod, claim) })
+	if location := inspect.LocateVolumes(ctx, v.cluster, claims); !location.SeemsLost {
 		return errors.New(strings.TrimSuffix(location.Text, "."))
 	}
 	return nil

@@ -16,8 +16,14 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
+// Results reads the outcome of a task from the pods' statuses and logs.
+type Results struct{ cluster *kube.Cluster }
+
+// NewResults returns the Results for a cluster.
+func NewResults(c *kube.Cluster) *Results { return &Results{cluster: c} }
+
 // ReadResult decodes what one of a task's containers has printed. It returns false if that container has not succeeded yet.
-func (r *Runner) ReadResult(ctx context.Context, p *core.Pod, container string, result any) (o output.Log, found bool, err error) {
+func (r *Results) ReadResult(ctx context.Context, p *core.Pod, container string, result any) (o output.Log, found bool, err error) {
 	if !podstate.IsLive(p) || !podstate.HasSucceeded(p, container) {
 		return output.Log{}, false, nil
 	}
@@ -33,7 +39,7 @@ func (r *Runner) ReadResult(ctx context.Context, p *core.Pod, container string, 
 }
 
 // RestoredCluster returns the cluster that a restore has created, or "" if no pod reports one.
-func (r *Runner) RestoredCluster(ctx context.Context, t podspec.Task) (string, error) {
+func (r *Results) RestoredCluster(ctx context.Context, t podspec.Task) (string, error) {
 	if t.Container != podspec.RestoreContainer {
 		return "", nil
 	}
@@ -50,7 +56,7 @@ func (r *Runner) RestoredCluster(ctx context.Context, t podspec.Task) (string, e
 }
 
 // RecoveryResult returns the data that the recovery has made, or nil if no pod shows any.
-func (r *Runner) RecoveryResult(ctx context.Context, t podspec.Task) (*output.MemberData, error) {
+func (r *Results) RecoveryResult(ctx context.Context, t podspec.Task) (*output.MemberData, error) {
 	if t.Container != podspec.RecoverContainer || t.OldCluster == "" {
 		return nil, nil
 	}
@@ -68,7 +74,7 @@ func (r *Runner) RecoveryResult(ctx context.Context, t podspec.Task) (*output.Me
 
 // RecentTask returns a task that pods have completed within the last hour, and that the StatefulSet no longer has.
 // A command that is interrupted just after its last change leaves this state. It lasts until the rollout ends.
-func (r *Runner) RecentTask() podspec.Task {
+func (r *Results) RecentTask() podspec.Task {
 	if r.cluster.Task().Exists() || !r.cluster.MostPodsReady() {
 		return podspec.Task{}
 	}

@@ -1,22 +1,27 @@
-// Package task implements the steps that replace, recover and restore share. A Runner asks the user, follows a task
-// through the pods (follow.go), empties a volume without a quorum (empty_volume.go), and finishes or cancels the task.
-// The command cancel is here too, because recover also cancels.
+// Package task implements the steps that replace, recover and restore share, and the command cancel. Each type has one job,
+// and uses only those in the rows below its own:
+//
+//	Runner     takes a task through the pods, and finishes it
+//	Canceller  gives a task up, and reports what it has done to the data
+//	Volumes    inspects the members' volumes, and empties one without a quorum
+//	Rollout    removes a task from the pod template, and knows when that is safe
+//	Results    reads what a task's containers have printed
+//	Waiter     waits for pods, and shows why
+//	Prompter   asks the user
 package task
 
-import (
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
-)
+import "github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 
-// Runner carries out the steps that change the StatefulSet, its pods or its volumes, for one command.
+// Runner checks that a task can run, follows it through the pods, and finishes it.
 type Runner struct {
-	cluster *kube.Cluster
-	user    *console.Console
-	yes     bool                      // the value of --yes
-	volumes map[string]*volumeHistory // by pod
+	cluster  *kube.Cluster
+	prompter *Prompter
+	volumes  *Volumes
+	waiter   *Waiter
+	rollout  *Rollout
 }
 
-// NewRunner returns a runner. yes answers each question that does not ask for a name.
-func NewRunner(c *kube.Cluster, yes bool) *Runner {
-	return &Runner{cluster: c, user: c.User, yes: yes, volumes: map[string]*volumeHistory{}}
+// NewRunner returns a runner that records in volumes which of them its tasks have read.
+func NewRunner(c *kube.Cluster, prompter *Prompter, volumes *Volumes) *Runner {
+	return &Runner{cluster: c, prompter: prompter, volumes: volumes, waiter: NewWaiter(c), rollout: NewRollout(c)}
 }

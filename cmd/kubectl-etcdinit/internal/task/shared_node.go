@@ -6,6 +6,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 )
 
@@ -26,8 +27,8 @@ func SharedNodeWarning(pods []*core.Pod, commandLine func(...string) string) str
 }
 
 // WarnOfSharedNode prints SharedNodeWarning, if there is one.
-func (r *Runner) WarnOfSharedNode() {
-	if warning := SharedNodeWarning(r.cluster.Pods, r.cluster.CommandLine); warning != "" {
-		r.user.Warn("%s", warning)
+func WarnOfSharedNode(c *kube.Cluster) {
+	if warning := SharedNodeWarning(c.Pods, c.CommandLine); warning != "" {
+		c.User.Warn("%s", warning)
 	}
 }
