@@ -115,6 +115,26 @@ func TestEmptyStartBesideSnapshots(t *testing.T) {
 			require.NoError(h.t, os.RemoveAll(h.data))
 			assert.Contains(h.t, h.start(location(dir), exit.Unsafe, besideSnapshots), "nightly.db")
 		},
+		"the advice": func(h *backupHost) {
+			dir := h.saveTo(h.t.TempDir())
+			out := h.start(location(dir), exit.Unsafe, settings.RestoreVariable+"="+dir+`/"`)
+			assert.Regexp(h.t, "a new SNAPSHOT_LOCATION; only if .* move its snapshots away", out)
+		},
+		"a subfolder": func(h *backupHost) {
+			dir := h.t.TempDir()
+			folder := h.saveTo(filepath.Join(dir, "2026", "01"))
+			assert.Contains(h.t, h.start(location(dir), exit.Unsafe, besideSnapshots), folder)
+		},
+		"a damaged etcdinit.env": func(h *backupHost) {
+			damaged := map[string]string{settings.EnvFile: location(h.saveTo(h.t.TempDir()))[0] + "\n\x00"}
+			writeFiles(h.t, h.etc, damaged)
+			h.start(nil, exit.Config, settings.EnvFile+" is damaged")
+			assert.NoDirExists(h.t, filepath.Join(h.data, "member"))
+			require.NoError(h.t, os.Remove(filepath.Join(h.etc, settings.EnvFile)))
+			starts(h, nil)
+			writeFiles(h.t, h.etc, damaged)
+			h.start(nil, exit.Done, "already initialised")
+		},
 		"a location that is not mounted": func(h *backupHost) {
 			missing := location(filepath.Join(h.root, "unmounted"))
 			h.start(missing, exit.Write, "cannot be checked for snapshots")
