@@ -3,7 +3,6 @@
 package clients
 
 import (
-	"crypto/x509"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -60,23 +59,26 @@ func (c *cluster) addresses(prefix string) (all []string) {
 	return all
 }
 
-// checkEtcdctl runs the production example's two commands for a client.
+// checkEtcdctl runs the installation's command for a client, with the URLs of all members and with SRV records.
 func (c *cluster) checkEtcdctl() {
 	c.t.Helper()
 	page := pagetest.Read(c.t, "../../docs/install-systemd.md")
 	c.shell(page.Block("users"))
-	cert, key := c.oldCA.Issue(nil, func(cert *x509.Certificate) { cert.Subject.CommonName = "app" })
+	cert, key := c.sign(c.oldCA, pagetest.Read(c.t, "../../docs/operations.md").Block("issue"), "app")
 	client := c.Node("app")
 	client.Write("ca.crt", c.bothCAs())
 	client.Write("app.crt", cert)
 	client.Write("app.key", key)
 	client.Setenv("ETCDCTL_COMMAND_TIMEOUT", "20s") // The machine may be busy.
 	client.Setenv("ETCDCTL_DIAL_TIMEOUT", "20s")
-	own := c.addresses("")
-	ownAddresses := strings.NewReplacer("192.0.2.11:2379", own[0], "192.0.2.12:2379", own[1], "192.0.2.13:2379", own[2])
-	for _, block := range []string{"client", "address-client"} {
-		script := "PATH=" + filepath.Dir(c.Tool("etcd-3.6")) + ":$PATH\n" + ownAddresses.Replace(page.Block(block))
-		assert.Equal(c.t, "OK", strings.TrimSpace(client.MustRun("sh", "-ec", script)), block)
+	const oneMember = "--endpoints https://etcd-1.example.org:2379"
+	require.Contains(c.t, page.Block("client"), oneMember)
+	for _, flag := range []string{
+		"--endpoints " + strings.Join(c.addresses("https://"), ","),
+		pagetest.ReadSection(c.t, clientsPage+"#finding-the-cluster").Inline("--discovery-srv example.org"),
+	} {
+		script := "PATH=" + filepath.Dir(c.Tool("etcd-3.6")) + ":$PATH\n" + strings.Replace(page.Block("client"), oneMember, flag, 1)
+		assert.Equal(c.t, "OK", strings.TrimSpace(client.MustRun("sh", "-ec", script)), flag)
 	}
 }
 
