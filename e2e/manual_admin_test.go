@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -50,16 +51,19 @@ const dropFinalNewlines = `for file in /etc/etcd/etcdinit.env /etc/etcd/tls/ca.c
 done
 `
 
-// secretsFolder is where the production example creates its CA. The reader works there from then on.
+// secretsFolder is where etcdinit cert keeps the CA and the files that it has issued.
 const secretsFolder = "etcd-secrets"
+
+// inSecrets makes commands run in secretsFolder.
+func inSecrets(commands string) string { return "cd " + secretsFolder + "\n" + commands }
 
 // shellArgs are the arguments of env for a new shell with the setup's umask.
 func (a *admin) shellArgs(commands string) []string {
-	prelude := fmt.Sprintf("umask %s; [ ! -d %[2]s ] || cd %[2]s\n", a.umask, secretsFolder)
+	prelude := "umask " + a.umask + "\n"
 	if a.noFinalNewline {
 		prelude += dropFinalNewlines
 	}
-	return []string{"-i", fakesystemd.Path, "timeout", "3m", "sh", "-ec", prelude + commands}
+	return []string{"-i", fakesystemd.Path, "timeout", "3m", "bash", "--norc", "-ec", prelude + commands}
 }
 
 func (a *admin) try(commands string, h *lab.Host) lab.Result {
@@ -124,11 +128,21 @@ func (a *admin) appendTo(file, lines string, hosts ...*lab.Host) {
 // copyFiles copies files with their owners and modes, as rsync -a does.
 func (a *admin) copyFiles(patterns string, from *lab.Host, to ...*lab.Host) {
 	a.t.Helper()
-	archive := a.run("tar -cP "+patterns, from)
-	for _, h := range to {
+	a.unpack(a.run("tar -cP "+patterns, from), to...)
+}
+
+// copySecrets copies files from the desk's secretsFolder to the working directory of these hosts.
+func (a *admin) copySecrets(names string, to ...*lab.Host) {
+	a.t.Helper()
+	a.unpack(a.run(inSecrets("tar -c "+names), a.desk), to...)
+}
+
+func (a *admin) unpack(archive string, hosts ...*lab.Host) {
+	a.t.Helper()
+	for _, h := range hosts {
 		h.Write("copy.tar", archive)
 	}
-	a.run("tar -xPf copy.tar", to...)
+	a.run("tar -xPf copy.tar", hosts...)
 }
 
 // setEtcd puts lines of the form "key: value" into etcd's settings, as "Where a setting goes" describes.
@@ -161,11 +175,8 @@ func (a *admin) assignment(key string) string {
 func (a *admin) asEtcdRoot(commands string) string {
 	variables := a.read(installPage + "#etcdctl-as-root").Block("etcdctl")
 	certificates, user, _ := strings.Cut(variables, "\n")
-	if a.selfSigned {
-		certificates = a.read(installPage + "#quick-start").Block("quick-etcdctl")
-	}
 	if a.tls {
-		commands = certificates + "\n" + commands
+		commands = cmp.Or(a.etcdctlCertificates, certificates) + "\n" + commands
 	}
 	if a.auth {
 		commands = user + "\n" + commands

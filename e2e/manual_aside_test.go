@@ -13,7 +13,7 @@ import (
 // The block that moves data aside must work on a disk that has failed, and still protect a member that runs.
 func TestManualMovesUnreadableDataAside(t *testing.T) {
 	t.Parallel()
-	a := &admin{site: newSite(t, quickStartSetup), t: t}
+	a := &admin{site: newSite(t, firstClusterSetup), t: t}
 	a.lab.Tool("strace") // Without it, the test is skipped.
 	a.install(a)
 	steps := a.read(recoveryPage + "#move-a-members-data-aside")

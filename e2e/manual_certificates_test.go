@@ -15,28 +15,24 @@ import (
 func TestManualCertificatesAreStrict(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
-	const verify = "openssl verify -x509_strict -CAfile ca.crt *.crt"
-	install := pagetest.Read(t, installPage)
 	clients := pagetest.Read(t, clientsPage)
-	renew := pagetest.Read(t, operationsPage).Block("renew")
-
-	for name, create := range map[string]string{"hosts": install.Block("certificates"), "chart": chartSecrets(t)} {
-		t.Run(name, func(t *testing.T) {
-			l := lab.New(t)
-			l.Require("openssl", "age-keygen")
-			desk := l.Host("desk")
-			run := func(commands string) {
-				result := withSecrets(desk, commands)
-				require.Zero(t, result.Status, "%s\n%s", commands, output(result))
-			}
-
-			desk.MustRun("sh", "-ec", create)
-			for _, block := range []string{
-				clients.Block("patroni-certificate"), clients.Block("apiserver-certificate"), renew, install.Block("address-certificate"),
-			} {
-				run(block)
-				run(verify)
-			}
-		})
+	operations := pagetest.Read(t, operationsPage)
+	l := lab.New(t)
+	l.Require("bash", "openssl")
+	desk := l.Host("desk")
+	for _, commands := range []string{
+		pagetest.Read(t, installPage).Block("certificates"), operations.Block("member-names"), operations.Block("issue"),
+		clients.Block("patroni-certificate"), span(t, clients, "etcdinit cert client kube-apiserver"),
+	} {
+		runCert(desk, commands)
 	}
+
+	verified := desk.MustRun("sh", "-ec", inSecrets("openssl verify -x509_strict -CAfile ca.crt *.crt"))
+
+	require.Equal(t, "app.crt: OK\nca.crt: OK\nkube-apiserver.crt: OK\npatroni.crt: OK\ntls.crt: OK\n", verified)
+}
+
+// runCert runs a page's etcdinit cert commands on a host that does not have the package.
+func runCert(h *lab.Host, commands string) {
+	h.MustRun("bash", "--norc", "-ec", `etcdinit() { "$0" "$@"; }`+"\n"+commands, etcdinit)
 }

@@ -28,7 +28,7 @@ const (
 	podDomain    = "etcd.etcd.svc.cluster.local"
 )
 
-// TestOnlyMembersOnThePeerPort runs etcd with the configuration and the certificates of each production example.
+// TestOnlyMembersOnThePeerPort runs etcd with the configuration and the certificates of each installation.
 func TestOnlyMembersOnThePeerPort(t *testing.T) {
 	t.Parallel()
 	for _, example := range []struct {
@@ -40,11 +40,12 @@ func TestOnlyMembersOnThePeerPort(t *testing.T) {
 		{"hosts", "example.org", 1, hostsExample},
 		{"chart", podDomain, 0, chartExample},
 		{"kustomize", podDomain, 0, kustomizeExample},
+		{"cert-manager", podDomain, 0, certManagerExample},
 	} {
 		t.Run(example.name, func(t *testing.T) {
 			const minor = "3.6"
 			c := newCluster(t, shape{family: "4"})
-			c.Require("curl", "openssl", "age-keygen")
+			c.Require("bash", "curl", "openssl", "age-keygen")
 			c.hosts = c.Nodes("etcd-", example.firstMember, 2)
 			c.zone = lab.NewZone(example.domain, time.Second).SRV("_etcd-server-ssl", 2380, c.hosts...).Addrs(c.hosts...)
 			c.CoreDNS(c.dns, c.zone)
@@ -83,7 +84,7 @@ func TestOnlyMembersOnThePeerPort(t *testing.T) {
 
 // withSecrets runs commands in the folder with the secrets.
 func withSecrets(h *lab.Host, commands string) lab.Result {
-	return h.Run("sh", "-ec", "cd "+secretsFolder+"\n"+commands)
+	return h.Run("sh", "-ec", inSecrets(commands))
 }
 
 // awaitOutput repeats commands in that folder until they print a text.
@@ -133,8 +134,8 @@ exec %[2]s "$@"`, c.Home, c.Tool("etcd-"+minor)))
 }
 
 func hostsExample(c *cluster, h *lab.Host) string {
-	page := pagetest.Read(c.t, installPage)
-	h.MustRun("sh", "-ec", page.Block("certificates"))
+	runCert(h, pagetest.Read(c.t, installPage).Block("certificates"))
+	issueAppCertificate(c, h)
 	awaitOutput(c, h, pagetest.Read(c.t, securityPage).Block("names"), "etcd\n")
 	config, err := os.ReadFile("../deploy/systemd/production/etcd.yaml")
 	require.NoError(c.t, err)
@@ -142,22 +143,29 @@ func hostsExample(c *cluster, h *lab.Host) string {
 }
 
 func chartExample(c *cluster, h *lab.Host) string {
-	h.MustRun("sh", "-ec", chartSecrets(c.t))
-	issueAppCertificate(c, h)
+	issuePodCertificates(c, h)
+	h.MustRun("sh", "-ec", pagetest.Read(c.t, chartPage).Block("production-keys"))
 	recipient := strings.TrimSpace(withSecrets(h, "age-keygen -y key.txt").Stdout)
 	config, _ := render(c.t, "helm/helm", "template", "etcd", "../deploy/helm", "--namespace=etcd", "--kube-version=1.33.0",
 		"--values=../deploy/helm/examples/production.yaml", "--set=backup.encryption.recipients={"+recipient+"}")
 	return config
 }
 
-// chartSecrets returns the block that creates the keys for the chart's production values.
-func chartSecrets(t *testing.T) string {
-	t.Helper()
-	return pagetest.ReadSection(t, chartPage+"#for-production").All("sh")[0].Text
+func kustomizeExample(c *cluster, h *lab.Host) string {
+	issuePodCertificates(c, h)
+	config, _ := render(c.t, "kustomize/kustomize", "build", "../deploy/kubernetes/overlays/secret")
+	return config
 }
 
-// kustomizeExample stands in for cert-manager, and takes the page's step.
-func kustomizeExample(c *cluster, h *lab.Host) string {
+// issuePodCertificates runs the page's command with the binary, and so omits the line that runs etcdinit in Docker.
+func issuePodCertificates(c *cluster, h *lab.Host) {
+	_, command, _ := strings.Cut(pagetest.Read(c.t, "../docs/install-kubernetes.md").Block("certificates"), "\n")
+	runCert(h, command)
+	issueAppCertificate(c, h)
+}
+
+// certManagerExample stands in for cert-manager, and takes the page's step.
+func certManagerExample(c *cluster, h *lab.Host) string {
 	config, dnsNames := render(c.t, "kustomize/kustomize", "build", "../deploy/kubernetes/overlays/tls")
 	ca := c.NewCA("etcd CA")
 	cert, key := ca.Issue(dnsNames, nil)
@@ -171,11 +179,8 @@ func kustomizeExample(c *cluster, h *lab.Host) string {
 	return strings.Replace(config, section, section+"  "+step.All("yaml")[0].Text+"\n", 1)
 }
 
-// issueAppCertificate issues the manual's certificate for a gRPC client, as app.crt.
 func issueAppCertificate(c *cluster, h *lab.Host) {
-	block := pagetest.Read(c.t, clientsPage).Block("apiserver-certificate")
-	issued := withSecrets(h, strings.ReplaceAll(block, "apiserver-etcd-client", "app"))
-	require.Zero(c.t, issued.Status, issued.Stderr)
+	runCert(h, pagetest.Read(c.t, operationsPage).Block("issue"))
 }
 
 // render runs a tool that prints manifests. It returns their etcd.yaml, and the names of any Certificate.

@@ -40,23 +40,33 @@ func (a *admin) checkStoppedMember() {
 	}
 }
 
+// startOver ends with a loss of all disks. The runbook must then restore the new cluster, and not the discarded one.
 func (a *admin) startOver() {
 	steps := a.read(operationsPage + "#start-over")
 	first := a.members[0]
-	const clusterID = `cluster (\w+)`
-	oldID := a.find(clusterID, a.awaitHealthy())
+	a.put(discardedKey)
+	a.saveSnapshot()
+	oldID := a.clusterID()
 
 	a.run(steps.Inline("systemctl stop etcd etcdinit-snapshot.timer"), a.members...)
 	a.run(steps.Follow("recovery.md#move-a-members-data-aside").Block("aside"), a.members...)
-	a.run("sed -i s/snapshots/second/ /etc/etcd/etcdinit.env", a.members...)
+	require.Contains(a.t, steps.Text, "snapshots out of `SNAPSHOT_LOCATION`")
+	a.run("mkdir /var/backups/etcd/discarded; mv "+exampleLocation+"* /var/backups/etcd/discarded", first)
 	a.run(steps.Inline("sed -i /^ETCDINIT_RESTORE_SNAPSHOT=/d /etc/etcd/etcdinit.env"), a.members...)
-	start := steps.Follow("install-systemd.md#first-start")
-	a.run(a.fill(start.Block("location"), "snapshots", "second"), first)
-	a.run(start.Block("first-start"), a.members...)
-	a.run(steps.Follow("#turn-on-authentication").Block("auth"), first)
+	a.run(steps.Inline("systemctl start --no-block etcd"), a.members...)
+	require.NotEqual(a.t, oldID, a.clusterID())
+	authentication := steps.Follow("#turn-on-authentication")
+	a.run(a.asEtcdRoot(authentication.Follow("install-systemd.md#authentication").Block("users")), first)
+	a.run(authentication.Block("auth"), first)
+	a.run(steps.Follow("clients.md#wait-for-a-manual-restore").Block("manual-restore"), a.members...)
+	require.Empty(a.t, a.keys(first, ""))
+	a.writeAsClient()
 
-	require.NotEqual(a.t, oldID, a.find(clusterID, a.awaitHealthy()))
-	require.Empty(a.t, a.keys(first, "/app/"))
+	a.put("after starting over")
+	a.restartAll()
+	a.stayDownUntilRestore()
+	a.wantKey("after starting over")
+	a.wantNoBadData()
 }
 
 // Each task must leave manual:// in place, so the members still wait at the end.

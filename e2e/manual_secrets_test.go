@@ -13,7 +13,7 @@ import (
 )
 
 // TestManualKeepsSecrets pastes the blocks that write secrets into interactive shells, twice or with
-// a wrong file. Each slip must be reported, and no secret may be lost.
+// a wrong file. A slip must be harmless or reported, and no secret may be lost.
 func TestManualKeepsSecrets(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
@@ -23,27 +23,26 @@ func TestManualKeepsSecrets(t *testing.T) {
 	clients := pagetest.Read(t, "../docs/clients.md")
 	createPassword, _, _ := strings.Cut(clients.Block("patroni-user"), "\n")
 
+	fromSecrets := func(names string) string { return "(" + inSecrets("cp "+names+" ..") + ")" }
 	setup := []string{
-		install.Block("certificates"), install.Block("address-certificate"), install.Block("configure"),
-		clients.Block("patroni-certificate"), clients.Block("apiserver-certificate"), createPassword,
-		operations.Block("renew"), operations.Block("certificate"), backup.Block("key"), backup.Block("encrypt"),
+		install.Block("certificates"), fromSecrets(memberFiles), install.Block("configure"),
+		install.Block("root-password"), install.Block("password"), createPassword,
+		operations.Block("issue"), operations.Block("certificate"), backup.Block("key"), backup.Block("encrypt"),
 	}
-	const newCA = "openssl req -x509 -newkey ed25519 -noenc -subj /CN=new -keyout new-ca.key -out new-ca.crt"
 	// Each slip begins with the files that the earlier ones have left.
 	slips := []struct{ name, before, block, report string }{
-		{"second CA", "", "cd ..\n" + install.Block("certificates"), "FAILED"},
-		{"second CA beside the first", "", install.Block("certificates"), "FAILED"},
-		{"second configuration", "echo other >root-password", install.Block("configure"), "FAILED"},
-		{"second Patroni key", "", clients.Block("patroni-certificate"), "FAILED"},
-		{"second API server key", "", clients.Block("apiserver-certificate"), "FAILED"},
+		{"second configuration", "echo other >jwt.key", install.Block("configure"), "FAILED"},
+		{"second root password", "", install.Block("root-password") + "\necho ended with $?", "ended with 0"},
+		{"other root password", "echo other >root-password", install.Block("password"), "FAILED"},
 		{"second Patroni password", "", createPassword, "exist"},
 		{"second backup key", "", backup.Block("key"), "exists"},
 		{"other backup key", "rm backup-key.txt; " + backup.Block("key"), backup.Block("encrypt"), "backup:"},
-		{"missing CA key", "rm ca.key", install.Block("address-certificate"), "No such file"},
+		{"mismatched key", "cp " + secretsFolder + "/app.key tls.key", operations.Block("certificate"), "FAILED"},
+		{"second new CA", operations.Block("new-ca"), operations.Block("new-ca"), "FAILED"},
 		{"missing new CA", "", operations.Block("trust"), "No such file"},
-		{"old CA removed too early", newCA, operations.Block("distrust"), "verification failed"},
-		{"mismatched key", "cp app.key tls.key", operations.Block("certificate"), "FAILED"},
-		{"untrusted certificate", "cp new-ca.crt tls.crt; cp new-ca.key tls.key", operations.Block("certificate"), "FAILED"},
+		{"old CA removed too early", fromSecrets("new-ca.crt"), operations.Block("distrust"), "verification failed"},
+		{"untrusted certificate", fromSecrets("tls.crt tls.key"), operations.Block("certificate"), "FAILED"},
+		{"missing CA key", "rm " + secretsFolder + "/ca.key", operations.Block("member-names"), "cannot load the CA"},
 	}
 
 	for shell, flags := range map[string]string{"bash": "--norc --noediting", "zsh": "-f +Z"} {

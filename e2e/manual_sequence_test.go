@@ -14,7 +14,7 @@ import (
 // They do only what a page says. They fill in placeholders, shorten waits, and stand in for systemd and
 // for the package manager. If a task needs another step, the page must get that step first.
 //
-// Each task also works alone, as in -run 'TestManualOnQuickStart/full_quota'.
+// Each task also works alone, as in -run 'TestManualOnFirstCluster/full_quota'.
 
 const (
 	installPage    = "../docs/install-systemd.md"
@@ -47,10 +47,10 @@ var commonTasks = []manualTask{
 	{"leave", (*admin).leave},
 }
 
-func TestManualOnQuickStart(t *testing.T) {
+func TestManualOnFirstCluster(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
-	followManual(t, quickStartSetup, commonTasks)
+	followManual(t, firstClusterSetup, commonTasks)
 }
 
 func TestManualOnOtherSetups(t *testing.T) {
@@ -69,17 +69,17 @@ func TestManualRareTasks(t *testing.T) {
 			{"go back with slips", (*admin).goBackWithSlips},
 			{"go back to the old password", (*admin).goBackToOldPassword},
 			{"partitioned survivor", (*admin).recoverFromPartitionedSurvivor},
-			{"new CA", (*admin).changeCA},
 			{"lost password", (*admin).resetLostPassword},
 			{"new machine", (*admin).replaceMachine},
 			{"go back with a new machine", (*admin).goBackWithNewMachine},
 			{"go back with stock etcd", (*admin).goBackWithStockEtcd},
 		})
 	})
-	t.Run(quickStartSetup.name, func(t *testing.T) {
-		followManual(t, quickStartSetup, []manualTask{
+	t.Run(firstClusterSetup.name, func(t *testing.T) {
+		followManual(t, firstClusterSetup, []manualTask{
 			{"skipped minor", (*admin).skipMinor},
 			{"defragment", (*admin).defragment},
+			{"failed start", (*admin).readFailedStart},
 			{"shutdown", (*admin).shutDown},
 			{"encryption", (*admin).encrypt},
 			{"empty start", (*admin).undoEmptyStart},
@@ -110,9 +110,28 @@ func TestManualRareTasks(t *testing.T) {
 	})
 }
 
+// The new CA must keep the added name, or the renamed member could not reconnect.
+func TestManualReplacesSecrets(t *testing.T) {
+	t.Parallel()
+	followManual(t, productionSetup, []manualTask{
+		{"new name", (*admin).addName},
+		{"leaked key", (*admin).replaceLeakedKey},
+		{"leaked JWT key", (*admin).replaceJWTKey},
+		{"leaked password", (*admin).changePassword},
+	})
+}
+
+func TestManualRestoresElsewhere(t *testing.T) {
+	t.Parallel()
+	followManual(t, productionSetup, []manualTask{
+		{"lost settings", (*admin).restoreWithoutSettings},
+		{"copy", (*admin).restoreCopy},
+	})
+}
+
 func TestManualRecoveryOnOneMachine(t *testing.T) {
 	t.Parallel()
-	for _, setup := range []hostSetup{quickStartSetup, existingClusterSetup} {
+	for _, setup := range []hostSetup{firstClusterSetup, existingClusterSetup} {
 		t.Run(setup.name, func(t *testing.T) {
 			followManual(t, setup, []manualTask{{"recover", (*admin).recoverOnOneMachine}})
 		})

@@ -3,70 +3,134 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
 
+// exampleNewName is the name that "Rotate certificates" adds.
+const exampleNewName = "etcd-6.example.org"
+
+// rotateCertificate follows "Rotate certificates". Without new names, that renews the certificate.
+func (a *admin) rotateCertificate(steps *pagetest.Section, newNames string) {
+	a.run(a.fill(steps.Block("member-names"), exampleNewName, newNames), a.desk)
+	a.installCertificate(steps)
+}
+
+func (a *admin) installCertificate(steps *pagetest.Section) {
+	a.copySecrets("tls.crt tls.key", a.members...)
+	a.run(steps.Block("certificate"), a.members...)
+}
+
 func (a *admin) renewCertificates() {
-	if !a.tls || a.selfSigned {
+	if !a.tls {
 		a.t.Skip("this setup has no certificates to renew")
 	}
-	renew := a.read(operationsPage + "#rotate-certificates").Block("renew")
-	a.run(a.fill(renew, "-days 365", "-days 1"), a.desk) // This stands for the year that has passed.
-	a.installCertificates()
-	require.Zero(a.t, a.daysLeft("app.crt"))
-	require.Zero(a.t, a.daysLeft("tls.crt"))
+	publicKey := inSecrets("openssl x509 -noout -pubkey -in tls.crt")
+	oldKey, oldClient := a.run(publicKey, a.desk), a.desk.Read("app.crt")
 
-	a.run(renew, a.desk)
-	a.installCertificates()
+	a.rotateCertificate(a.read(operationsPage+"#rotate-certificates"), "" /* newNames */)
+	a.issueClientCertificate(a.read(operationsPage + "#issue-a-certificate"))
 
+	newKey := a.run(publicKey, a.desk)
+	require.NotEqual(a.t, oldKey, newKey)
+	require.NotEqual(a.t, oldClient, a.desk.Read("app.crt"))
 	a.writeAsClient()
-	require.Greater(a.t, a.daysLeft("app.crt"), 360)
-	require.Greater(a.t, a.daysLeft("tls.crt"), 360)
-	table := a.awaitHealthy()
-	expiry := a.expiry("tls.crt").Format(time.DateOnly)
-	require.Equal(a.t, len(a.members), strings.Count(table, expiry), "members that serve the new certificate:\n%s", table)
-}
-
-func (a *admin) expiry(certificate string) time.Time {
-	printed := a.run("openssl x509 -noout -enddate -in "+certificate, a.desk)
+	a.desk.Write("served.pem", newKey)
+	for _, h := range a.members {
+		a.run(a.curl("app", h, 2379, "/version")+" --pinnedpubkey served.pem", a.desk)
+	}
+	printed := a.run(inSecrets("openssl x509 -noout -enddate -in tls.crt"), a.desk)
 	expiry, err := time.Parse("notAfter=Jan _2 15:04:05 2006 MST\n", printed)
 	require.NoError(a.t, err)
-	return expiry
+	table := a.awaitHealthy()
+	require.Equal(a.t, len(a.members), strings.Count(table, expiry.Format(time.DateOnly)), table)
 }
 
-func (a *admin) daysLeft(certificate string) int {
-	return int(time.Until(a.expiry(certificate)) / (24 * time.Hour))
+// curl returns a command that requests a path from a member, with the files HOLDER.crt and HOLDER.key.
+func (a *admin) curl(holder string, h *lab.Host, port int, path string) string {
+	return fmt.Sprintf("curl -sS --http1.1 --fail-with-body --cacert ca.crt --cert %s.crt --key %[1]s.key %s%s", holder, a.url(h, port), path)
 }
 
-func (a *admin) installCertificates() {
-	a.copyFiles("tls.crt tls.key", a.desk, a.members...)
-	a.run(a.read(operationsPage+"#rotate-certificates").Block("certificate"), a.members...)
+// addName moves a member to a name that the first certificate did not include.
+func (a *admin) addName() {
+	a.rotateCertificate(a.read(operationsPage+"#change-a-members-name-or-address").Follow("#rotate-certificates"), exampleNewName)
+	a.spares[1].Name = strings.TrimSuffix(exampleNewName, ".example.org")
+	a.moveMember()
+	a.writeAsClient()
 }
 
-func (a *admin) changeCA() {
+// replaceLeakedKey follows "Replace the CA". The client must be able to write through every member after each step.
+func (a *admin) replaceLeakedKey() {
+	restart := func() {
+		for _, h := range a.members {
+			a.run("systemctl restart etcd", h)
+			a.awaitHealthy()
+			a.writeAsClient()
+		}
+	}
+	a.run("cp -r "+secretsFolder+" leaked", a.desk)
+	var withOldKeys []string
+	for _, h := range a.members {
+		withOldKeys = append(withOldKeys,
+			a.curl("leaked/tls", h, 2380, "/members"), a.curl("leaked/tls", h, 2379, "/version"), a.curl("leaked/app", h, 2379, "/version"))
+	}
+	a.run(strings.Join(withOldKeys, "\n"), a.desk)
+
 	steps := a.read(operationsPage + "#replace-the-ca")
-	renew := steps.Follow("#rotate-certificates").Block("renew")
-	a.run("openssl req -x509 -newkey rsa:2048 -noenc -days 999 -subj /CN=new -keyout new-ca.key -out new-ca.crt", a.desk)
-	a.copyFiles("new-ca.crt", a.desk, a.members...)
+	a.run(steps.Block("new-ca"), a.desk)
+	a.run(inSecrets("cat "+steps.Inline("new-ca.crt")+" >>../ca.crt"), a.desk)
+	a.copySecrets("new-ca.crt", a.members...)
 	a.run(steps.Block("trust"), a.members...)
-	a.restartInTurn()
-
-	// At first, the reader forgets the new key. That must not damage any certificate.
-	a.run("cp new-ca.crt ca.crt", a.desk)
-	before := a.run("cat *.crt", a.desk)
-	require.NotZero(a.t, a.try(renew, a.desk).Status)
-	require.Equal(a.t, before, a.run("cat *.crt", a.desk))
-
-	a.run("cp new-ca.key ca.key", a.desk)
-	a.run(renew, a.desk)
-	require.Greater(a.t, a.daysLeft("new-ca.crt"), 365)
-	a.installCertificates()
-
+	restart()
+	a.installCertificate(steps.Follow("#rotate-certificates"))
+	a.writeAsClient()
+	a.issueClientCertificate(steps.Follow("#issue-a-certificate"))
+	a.writeAsClient()
 	a.run(steps.Block("distrust"), a.members...)
+	restart()
+	a.run("rm -r "+steps.Inline("etcd-secrets/old"), a.desk)
+
+	for _, command := range withOldKeys {
+		require.NotZero(a.t, a.try(command, a.desk).Status, command)
+	}
+	for _, h := range a.members {
+		a.run(a.curl(secretsFolder+"/tls", h, 2380, "/members"), a.desk)
+	}
+	require.Equal(a.t, a.desk.Read("leaked/jwt.key"), a.desk.Read(secretsFolder+"/jwt.key"), "a later member must get the same JWT key")
+}
+
+// replaceJWTKey checks that no member accepts a token that the old key has signed. Like Patroni, it uses the HTTP gateway.
+func (a *admin) replaceJWTKey() {
+	a.run(a.read(clientsPage+"#patroni").Block("patroni-certificate"), a.desk)
+	a.copySecrets("patroni.crt patroni.key", a.desk)
+	logIn := func() string {
+		password := strings.TrimSpace(a.run("cat /etc/etcd/root-password", a.members[0]))
+		login := fmt.Sprintf(` -d '{"name": "root", "password": %q}'`, password)
+		return a.find(`"token":"([^"]+)"`, a.await(a.curl("patroni", a.members[0], 2379, "/v3/auth/authenticate")+login, a.desk))
+	}
+	read := func(h *lab.Host, token string) string {
+		return a.curl("patroni", h, 2379, "/v3/kv/range") + ` -d '{"key": "AA=="}' -H 'Authorization: ` + token + "'"
+	}
+	oldToken := logIn()
+	a.await(read(a.members[1], oldToken), a.desk)
+
+	steps := a.read(operationsPage + "#replace-the-ca").Follow("#replace-the-jwt-key")
+	a.run(steps.Block("new-jwt-key"), a.desk)
+	a.copySecrets(steps.Inline("jwt.key"), a.members...)
+	a.run(steps.Block("jwt-key"), a.members...)
 	a.restartInTurn()
+
+	newToken := logIn()
+	for _, h := range a.members {
+		a.await(read(h, newToken), a.desk)
+		require.Contains(a.t, a.try(read(h, oldToken), a.desk).Stdout, "invalid auth token", h.Name)
+	}
 	a.writeAsClient()
 }
 
@@ -76,16 +140,22 @@ func (a *admin) turnOnAuthentication() {
 	a.run("echo correct horse | install -m 0640 -g etcd /dev/stdin /etc/etcd/root-password", a.members...)
 	a.run(steps.Block("password"), a.members...)
 
-	a.run("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out jwt.key", a.desk)
+	tokens := steps.Follow("clients.md#authentication")
+	a.run(span(a.t, tokens.Follow("install-systemd.md#use-your-own-ca").Page, "openssl ecparam"), a.desk)
 	a.copyFiles("jwt.key", a.desk, a.members...)
-	a.run("install -D -m 0640 -g etcd jwt.key /etc/etcd/tls/jwt.key", a.members...)
-	a.setEtcd(steps.Follow("clients.md#authentication").Block("etcd"), a.members...)
+	a.run("install -m 0640 -g etcd jwt.key /etc/etcd/tls/", a.members...)
+	a.setEtcd(tokens.Block("etcd"), a.members...)
 	a.restartInTurn()
 
+	const users = "install-systemd.md#authentication"
+	beforeEnabling, _, _ := strings.Cut(steps.Text, steps.Block("auth"))
+	require.Contains(a.t, beforeEnabling, users, "a client without a user loses access")
+	a.run(a.asEtcdRoot(steps.Follow(users).Block("users")), first)
 	a.run(steps.Block("auth"), first)
 	a.run(steps.Block("auth"), first) // The page promises that this is safe.
 	a.auth = true
 	a.wantLoginRequired()
+	a.writeAsClient()
 }
 
 // wantLoginRequired checks that the members' certificate alone no longer reads keys.
@@ -111,15 +181,15 @@ func (a *admin) changePassword() {
 	a.run(steps.Follow("backup.md#save-a-snapshot").Block("save"), a.members[1])
 
 	a.run(a.asEtcdRoot("ETCDCTL_USER=root:"+password+" etcdctl user list"), a.members[0])
+	withOld := a.try(a.asEtcdRoot(`ETCDCTL_USER="root:$(cat /etc/etcd/root-password.old)" etcdctl user list`), a.members[0])
+	require.Contains(a.t, withOld.Stderr, "authentication failed")
 }
 
 func (a *admin) resetLostPassword() {
 	steps := a.read(operationsPage + "#a-lost-root-password")
 	a.run("echo forgotten >"+steps.Inline("/etc/etcd/root-password"), a.members...)
-	issue := steps.Follow("clients.md#kube-apiserver").Block("apiserver-certificate")
-	issue = a.fill(issue, "/CN=kube-apiserver", steps.Inline("/CN=root"))
-	a.run(a.fill(issue, "apiserver-etcd-client", "root"), a.desk)
-	a.copyFiles("root.crt root.key", a.desk, a.members[0])
+	a.run(steps.Inline("etcdinit cert client root"), a.desk)
+	a.copySecrets("root.crt root.key", a.members[0])
 
 	change := steps.Follow("#change-roots-password")
 	a.appendTo(change.Inline("new-password"), "found-again", a.members...)

@@ -10,20 +10,54 @@ import (
 	"github.com/etcdinit/etcdinit/internal/testkit/release"
 )
 
-// Hosts that were set up by the latest release's manual need no upgrade step, and keep their automatic restore.
+// Hosts that were set up by the latest release's manual need no upgrade step, and still wait for a restore after a total loss.
 func TestManualOfTheLatestRelease(t *testing.T) {
 	t.Parallel()
 	checkout, program := release.Tree(t, "docs", "deploy"), release.Built(t, "etcdinit")
-	for _, setup := range []hostSetup{productionSetup, existingClusterSetup} {
-		t.Run(setup.name, func(t *testing.T) {
-			install := setup.install
-			setup.restores = true
-			setup.install = func(a *admin) { install(&admin{site: a.site, t: a.t, checkout: checkout, program: program}) }
+	for _, released := range []struct {
+		name    string
+		setup   hostSetup
+		install func(*admin)
+	}{
+		{"quick start", firstClusterSetup, (*admin).installReleasedQuickStart},
+		{"production", productionSetup, (*admin).installReleasedProduction},
+		{"existing cluster", existingClusterSetup, existingClusterSetup.install},
+	} {
+		t.Run(released.name, func(t *testing.T) {
+			setup := released.setup
+			setup.install = func(a *admin) { released.install(&admin{site: a.site, t: a.t, checkout: checkout, program: program}) }
 			followManual(t, setup, []manualTask{
 				{"upgrade", (*admin).upgradePackage},
-				{"total loss", (*admin).restoreAutomatically},
+				{"total loss", (*admin).stayDownUntilRestore},
 			})
 		})
+	}
+}
+
+func (a *admin) installReleasedQuickStart() {
+	steps := a.read(installPage + "#quick-start")
+	a.installPrograms(a.members...)
+	a.run(steps.Block("quick-certificate"), a.desk)
+	a.copyFiles("tls.crt tls.key", a.desk, a.members...)
+	a.run(steps.Block("exec"), a.members...)
+	a.await(steps.Block("health"), a.members[0])
+	a.etcdctlCertificates = steps.Block("quick-etcdctl")
+	a.scheduleBackups()
+}
+
+func (a *admin) installReleasedProduction() {
+	first := a.members[0]
+	a.installPrograms(a.members...)
+	a.run(a.read(installPage+"#certificates-and-secrets").Block("certificates"), a.desk)
+	a.copySecrets(memberFiles+" root-password", a.members...)
+	a.run(a.read(installPage+"#configure-the-members").Block("configure"), a.members...)
+	steps := a.read(installPage + "#first-start")
+	a.run(steps.Block("location"), first)
+	a.run(steps.Block("first-start"), a.members...)
+	a.run(a.read(installPage+"#authentication").Block("auth"), first)
+	a.auth = true
+	for _, h := range a.members {
+		a.run(a.read(installPage+"#backups").Block("backups"), h)
 	}
 }
 
