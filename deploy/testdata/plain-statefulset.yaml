@@ -6,7 +6,7 @@ spec:
   selector: {app.kubernetes.io/name: etcd}
   ports:
   - {name: peer, port: 2380}
-  - {name: etcd-client, port: 2379}
+  - {name: etcd-client-ssl, port: 2379}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

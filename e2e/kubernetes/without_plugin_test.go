@@ -103,10 +103,7 @@ func TestChartRecoveryBehindSnapshot(t *testing.T) {
 	const ns, prefix = "recovery-s3", "chart/"
 	namespace(t, ns)
 	s3 := startS3(t)
-	must(t, "kubectl -n %s create secret generic s3 --from-literal=AWS_ACCESS_KEY_ID=%s --from-literal=AWS_SECRET_ACCESS_KEY=%s",
-		ns, s3Key, s3Secret)
-	helm(t, ns, "install etcd "+openChart+noDelay+" --set backup.enabled=true,backup.schedule=@yearly,backup.s3.url=s3://"+s3Bucket+"/"+prefix+
-		",backup.s3.region=us-east-1,backup.s3.existingSecret=s3,backup.s3.endpoint="+s3.EndpointURL().String())
+	helm(t, ns, "install etcd "+openChart+noDelay+" --set backup.schedule=@yearly "+withS3(t, ns, s3))
 	allReady(t, ns, 3, 5*time.Minute)
 	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
 	o.release = "etcd"
