@@ -17,7 +17,7 @@ type podFacts struct {
 	needsCancel     bool
 	hasCommitted    bool // it refuses to start for that reason
 	hasStartedEtcd  bool // etcd's container is running
-	defersToBackups bool // it is empty, and starts no cluster because there may be snapshots
+	defersToBackups bool // it is empty, and its backup settings allow no new cluster
 	mayBeDead       bool // it is ready, but its kubelet has not responded
 }
 
@@ -54,7 +54,7 @@ func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) stri
 		return []string{step("All pods are ready. If the data is bad", "restore")}
 	case !slices.ContainsFunc(pods, func(p podFacts) bool { return !p.defersToBackups }):
 		return []string{
-			"All volumes are empty, and the members start no new cluster, because the backups may have their data.",
+			"All volumes are empty, and the backup settings allow no new cluster.",
 			`If this cluster has never run, follow "Start without backups" in the manual's install-kubernetes.md.`,
 			step("Otherwise check that the pods have the right PVCs. If all data is lost", "restore"),
 		}
