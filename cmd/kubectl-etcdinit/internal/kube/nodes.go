@@ -49,7 +49,7 @@ func (c *Cluster) readNode(ctx context.Context, name string) cachedNode {
 		read.state, read.isGivenUp = podstate.NodeUnreachable, true
 	case err == nil && !responds(node):
 		read.state = podstate.NodeUnreachable
-		read.isGivenUp = slices.ContainsFunc(node.Spec.Taints, func(t core.Taint) bool { return t.Key == core.TaintNodeOutOfService })
+		read.isGivenUp = isOutOfService(node)
 	case err == nil:
 		read.state = podstate.NodeResponds
 	}
@@ -57,6 +57,10 @@ func (c *Cluster) readNode(ctx context.Context, name string) cachedNode {
 	defer c.nodes.mu.Unlock()
 	c.nodes.entries[name] = read
 	return read
+}
+
+func isOutOfService(node *core.Node) bool {
+	return slices.ContainsFunc(node.Spec.Taints, func(t core.Taint) bool { return t.Key == core.TaintNodeOutOfService })
 }
 
 // responds reports whether the node's kubelet is alive. One that reports a problem sets Ready to False, and not to Unknown.

@@ -22,7 +22,8 @@ func (w *Cluster) NodeOf(pod string) string { return cmp.Or(w.Volumes[pod].node,
 func (w *Cluster) fitsNode(p *Pod) bool {
 	v := w.Volumes[p.Name]
 	mountsBackups := slices.ContainsFunc(p.Spec.Volumes, func(v core.Volume) bool { return v.PersistentVolumeClaim != nil })
-	return !v.HasNoNode && !v.IsNodeDown && (!mountsBackups || w.BackupNode == "" || w.BackupNode == w.NodeOf(p.Name))
+	acceptsPods := !v.HasNoNode && !v.IsNodeDown && !v.IsOutOfService
+	return acceptsPods && (!mountsBackups || w.BackupNode == "" || w.BackupNode == w.NodeOf(p.Name))
 }
 
 func (w *Cluster) serveNodes(name string) (code int, object any) {
