@@ -12,8 +12,8 @@ import (
 
 const (
 	noClusterStarted = "No cluster was started."
-	// startWithoutBackupsHint is the way out for a first installation whose pods cannot list the backup location.
-	startWithoutBackupsHint = `if this cluster has never run, follow "Start without backups" in the manual's install-kubernetes.md`
+	// StartWithoutBackupsHint is the way out for a first installation whose backup settings forbid a new cluster.
+	StartWithoutBackupsHint = `if this cluster has never run, follow "Start without backups" in the manual's install-kubernetes.md`
 )
 
 // emptyBesideSnapshots advises a restore from the whole location, so that the restore's rules choose the file.
@@ -43,7 +43,7 @@ func (f *Facts) UncheckedBackups(err error) *exit.Error {
 	wayOut := "if this cluster has never run, start it without SNAPSHOT_LOCATION, and set that again once it runs"
 	switch {
 	case f.Pod:
-		wayOut = startWithoutBackupsHint
+		wayOut = StartWithoutBackupsHint
 	case f.Backups.IsDefault:
 		wayOut = "if this cluster has never run, set SNAPSHOT_LOCATION to an empty directory"
 	}

@@ -45,7 +45,7 @@ func TestManualRestoreInAPodShowsHowToStart(t *testing.T) {
 
 			w := f.Wait(decision.Outcome{Rule: decision.RuleManualRestore, Peers: f.View.Peers})
 
-			assert.Equal(t, tt.offered, strings.Contains(w.Cause, startWithoutBackupsHint), w.Cause)
+			assert.Equal(t, tt.offered, strings.Contains(w.Cause, StartWithoutBackupsHint), w.Cause)
 			assert.Equal(t, !tt.pod, strings.Contains(w.Why.Msg, "manual://"), w.Why.Msg)
 			assert.Contains(t, w.Cause, "manual://")
 		})
