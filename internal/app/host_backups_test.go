@@ -1,6 +1,8 @@
 package app
 
 import (
+	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,9 +11,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdinit/etcdinit/internal/app/settings"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
+	"github.com/etcdinit/etcdinit/internal/report/progress"
 	"github.com/etcdinit/etcdinit/internal/storage/snapstore/s3test"
 	"github.com/etcdinit/etcdinit/internal/testkit/ownprocess"
 )
@@ -168,4 +173,24 @@ func TestForecastBesideSnapshots(t *testing.T) {
 
 	writeFiles(t, h.etc, map[string]string{settings.EnvFile: configured + settings.RestoreVariable + "=\n"})
 	verify(bootstraps + "\n")
+}
+
+func TestFailedComparisonShowsItsCause(t *testing.T) {
+	t.Parallel()
+	server := s3test.Start(t)
+	server.SetHook(func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		s3test.Fail(w, r, http.StatusServiceUnavailable, "SlowDown")
+	})
+	environ := []string{settings.LocationVariable + "=s3://" + s3test.Bucket + "/etcd"}
+	for name, value := range server.Env() {
+		environ = append(environ, name+"="+value)
+	}
+	resolved, err := settings.Resolve(t.Context(), settings.Input{Environ: environ})
+	require.NoError(t, err)
+	core, logs := observer.New(zap.WarnLevel)
+	a := &app{settings: resolved, log: zap.New(core), progress: progress.NewLog(zap.NewNop())}
+
+	require.NoError(t, a.refuseBehindSnapshot(t.Context(), "abcdef", 1))
+
+	assert.Contains(t, fmt.Sprint(logs.All()), "SlowDown")
 }
