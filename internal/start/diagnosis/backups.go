@@ -20,17 +20,18 @@ const (
 // Moving the snapshots comes last, because they may be those of a running cluster.
 func emptyBesideSnapshots(f *Facts, _ decision.Outcome) *exit.Error {
 	location := strings.TrimSuffix(f.Backups.Name(), "/") + "/"
-	restore := "start every member once with ETCDINIT_RESTORE_SNAPSHOT=" + shell.Word(location)
-	if f.Pod {
-		restore = "run kubectl etcdinit restore"
+	restore := f.totalLossHint() + ", with ETCDINIT_RESTORE_SNAPSHOT=" + shell.Word(location)
+	setting := "SNAPSHOT_LOCATION"
+	if f.Pod { // There, the variable would move only the members' check, and not the CronJob's saves.
+		restore, setting = "if all disks are lost, run kubectl etcdinit restore", "backup location"
 	}
 	return &exit.Error{
 		Reason: exit.ReasonEmptyBesideSnapshots, Msg: "the data directory is empty, but the backup location has snapshots",
 		Details: []string{exit.Detail("location", location), exit.Detail("found", f.FoundInBackups)}, Note: noClusterStarted,
 		Hints: []string{
 			"if a volume is not mounted, or another member still has its data, start with that data",
-			"if all disks are lost, " + restore,
-			"if this cluster has never run, give it a new SNAPSHOT_LOCATION; only if you have discarded the old cluster, " +
+			restore,
+			"if this cluster has never run, give it a new " + setting + "; only if you have discarded the old cluster, " +
 				"move its snapshots away instead (a subfolder is not enough)",
 		},
 	}
@@ -45,7 +46,7 @@ func (f *Facts) UncheckedBackups(err error) *exit.Error {
 	case f.Pod:
 		wayOut = StartWithoutBackupsHint
 	case f.Backups.IsDefault:
-		wayOut = "if this cluster has never run, set SNAPSHOT_LOCATION to an empty directory"
+		wayOut = "if this cluster has never run, set SNAPSHOT_LOCATION to a new, empty location for its backups"
 	}
 	return &exit.Error{
 		Status: exit.Write, Reason: exit.ReasonBackupUnavailable,

@@ -16,9 +16,9 @@ import (
 func TestWayOutOfUncheckedBackups(t *testing.T) {
 	cause := &exit.Error{Msg: "cannot list /backups", Err: errors.New("stale file handle"), Hints: []string{"a", "b", "c"}}
 	for want, f := range map[string]*Facts{
-		"start it without SNAPSHOT_LOCATION":          {Backups: snapshot.Backups{Location: "/backups"}},
-		"set SNAPSHOT_LOCATION to an empty directory": {Backups: snapshot.Backups{Location: "/backups", IsDefault: true}},
-		`follow "Start without backups"`:              {Backups: snapshot.Backups{Location: "/backups"}, Pod: true},
+		"start it without SNAPSHOT_LOCATION": {Backups: snapshot.Backups{Location: "/backups"}},
+		"set SNAPSHOT_LOCATION to a new":     {Backups: snapshot.Backups{Location: "/backups", IsDefault: true}},
+		`follow "Start without backups"`:     {Backups: snapshot.Backups{Location: "/backups"}, Pod: true},
 	} {
 		e := f.UncheckedBackups(cause)
 		assert.Contains(t, e.Msg, "stale file handle")
@@ -26,6 +26,14 @@ func TestWayOutOfUncheckedBackups(t *testing.T) {
 			assert.Contains(t, e.Hints[maxHints-1], "if this cluster has never run, "+want)
 		}
 	}
+}
+
+func TestAdviceBesideSnapshotsNamesNoVariableInAPod(t *testing.T) {
+	f := &Facts{Backups: snapshot.Backups{Location: "/backups"}, Pod: true}
+	hints := strings.Join(emptyBesideSnapshots(f, decision.Outcome{}).Hints, "\n")
+	assert.Contains(t, hints, "kubectl etcdinit restore")
+	assert.Contains(t, hints, "a new backup location")
+	assert.NotContains(t, hints, "SNAPSHOT")
 }
 
 func TestManualRestoreInAPodShowsHowToStart(t *testing.T) {
