@@ -96,8 +96,10 @@ type Resolved struct {
 	UsesHostFiles bool
 	// FromManifest means that etcd's settings are those of a static pod.
 	FromManifest bool
+	// ImageVersion is the version of etcd in the static pod whose data this run restores, or "".
+	ImageVersion string
 	// Location is the only argument of a snapshot command, or else the location of the host's service. It
-	// is "" if there is no location or more than one.
+	// is "" if there is no location or more than one. In the restore of a static pod, it is the snapshot.
 	Location string
 	// MissedRestoreErr is an error if etcdinit.env names a restore that this run has not got.
 	MissedRestoreErr error

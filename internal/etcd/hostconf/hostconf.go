@@ -38,6 +38,8 @@ type File struct {
 	// flags of that command.
 	Prefixed    bool
 	PrefixFlags []Flag
+	// ImageVersion is the version of etcd in the tag of a manifest's image, or "" if the tag has none.
+	ImageVersion string
 	// Warnings are about parts of the file that could not be used. They contain no secret.
 	Warnings []string
 
