@@ -37,6 +37,7 @@ var pageGroups = []pageGroup{
 	{[]string{"plugins/README.md"}, []string{"e2e/systemd/plugin.sh"}},
 	{[]string{"docs/security.md"}, []string{"e2e/manual_peer_port_test.go"}},
 	{[]string{"docs/upgrading.md"}, []string{"e2e/aged_test.go"}},
+	{[]string{"deploy/helm/BITNAMI.md"}, []string{"deploy/chart_bitnami_test.go"}},
 }
 
 var pagesWithoutGroup = []string{
