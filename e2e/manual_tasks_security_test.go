@@ -74,13 +74,16 @@ func (a *admin) replaceLeakedKey() {
 			a.writeAsClient()
 		}
 	}
+	// etcd accepts a peer's certificate only from an address that its names resolve to.
+	prober := a.members[0]
 	a.run("cp -r "+secretsFolder+" leaked", a.desk)
+	a.copyFiles("leaked ca.crt", a.desk, prober)
 	var withOldKeys []string
 	for _, h := range a.members {
 		withOldKeys = append(withOldKeys,
 			a.curl("leaked/tls", h, 2380, "/members"), a.curl("leaked/tls", h, 2379, "/version"), a.curl("leaked/app", h, 2379, "/version"))
 	}
-	a.run(strings.Join(withOldKeys, "\n"), a.desk)
+	a.run(strings.Join(withOldKeys, "\n"), prober)
 
 	steps := a.read(operationsPage + "#replace-the-ca")
 	a.run(steps.Block("new-ca"), a.desk)
@@ -96,11 +99,12 @@ func (a *admin) replaceLeakedKey() {
 	restart()
 	a.run("rm -r "+steps.Inline("etcd-secrets/old"), a.desk)
 
-	for _, command := range withOldKeys {
-		require.NotZero(a.t, a.try(command, a.desk).Status, command)
-	}
+	a.copyFiles("ca.crt", a.desk, prober)
 	for _, h := range a.members {
-		a.run(a.curl(secretsFolder+"/tls", h, 2380, "/members"), a.desk)
+		a.run(a.curl("/etc/etcd/tls/tls", h, 2380, "/members"), prober)
+	}
+	for _, command := range withOldKeys {
+		require.NotZero(a.t, a.try(command, prober).Status, command)
 	}
 	require.Equal(a.t, a.desk.Read("leaked/jwt.key"), a.desk.Read(secretsFolder+"/jwt.key"), "a later member must get the same JWT key")
 }
