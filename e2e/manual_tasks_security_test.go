@@ -16,6 +16,12 @@ import (
 // exampleNewName is the name that "Rotate certificates" adds.
 const exampleNewName = "etcd-6.example.org"
 
+// issueClientCertificate follows "Issue a certificate". The desk's working directory has the client's files.
+func (a *admin) issueClientCertificate(steps *pagetest.Section) {
+	a.run(steps.Block("issue"), a.desk)
+	a.copySecrets(steps.Inline("ca.crt")+" "+steps.Inline("app.crt")+" "+steps.Inline("app.key"), a.desk)
+}
+
 // rotateCertificate follows "Rotate certificates". Without new names, that renews the certificate.
 func (a *admin) rotateCertificate(steps *pagetest.Section, newNames string) {
 	a.run(a.fill(steps.Block("member-names"), exampleNewName, newNames), a.desk)
