@@ -171,7 +171,7 @@ func TestReadmeWithMistakes(t *testing.T) {
 	m.wantGreeting(first)
 }
 
-// TestReadmeWithACertificateOnEachHost runs the README's openssl command on every host, instead of copying its files.
+// TestReadmeWithACertificateOnEachHost runs the README's cert command on every host, instead of copying its files.
 func TestReadmeWithACertificateOnEachHost(t *testing.T) {
 	forEveryChange(t)
 	t.Parallel()
@@ -179,12 +179,13 @@ func TestReadmeWithACertificateOnEachHost(t *testing.T) {
 	initCommand, _ := readmeCommands(t)
 	var windows []*terminal
 	for _, h := range m.hosts {
-		m.sh(h, "cd /etc/etcd\n"+pagetest.Read(t, "../README.md").Block("certificate"))
+		createCertificates(t, h)
+		m.sh(h, inSecrets("cp "+memberFiles+" /etc/etcd/tls"))
 		window := m.openTerminal(h, "boot")
 		window.enter(initCommand)
 		windows = append(windows, window)
 	}
-	assert.Contains(t, windows[0].await("hint: give every node the peer trusted-ca-file"), "not signed by a trusted CA")
+	assert.Contains(t, windows[0].await("copy one set of files"), "not signed by a trusted CA")
 }
 
 func TestPeerTLSAfterAPlainTrial(t *testing.T) {
