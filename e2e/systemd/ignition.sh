@@ -4,7 +4,7 @@
 # The roots are Debian's. Two have a user etcd outside /etc/passwd, as Fedora CoreOS and Flatcar do.
 # Ignition reads its configuration from a file, and runs in the lab's network.
 #
-# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, jq, python3, curl, openssl, apt-get for Debian's Ignition,
+# Needs root, systemd-nspawn, mmdebstrap, dnsmasq, ip, nsenter, jq, python3, curl, apt-get for Debian's Ignition,
 # and the tools butane and etcd-3.7.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -40,7 +40,7 @@ example() {
 		edits+=(-e "\|/$name\"|s/…/$sum/")
 	done
 	sed "${edits[@]}" -e "s|https://downloads.example.org|$downloads|" \
-		-e 's|fetch-secrets .*# EDIT|cp /var/backups/etcd/tls.crt /var/backups/etcd/tls.key .|' deploy/systemd/provisioning/butane.yaml
+		-e 's|fetch-secrets .*# EDIT|cp /var/backups/etcd/* .|' deploy/systemd/provisioning/butane.yaml
 }
 
 # for_flatcar: make the changes that the example's comment asks for.
@@ -106,18 +106,18 @@ rm -rf "$dir/$flatcar"/tree/etc/{etcd,sysusers.d,tmpfiles.d} # what that attempt
 example | ignite $coreos || ignition_fail "fails beside the system's own user etcd"
 example | for_flatcar | ignite $flatcar || ignition_fail "fails with a read-only /usr"
 example | ignite $without_user || ignition_fail "fails without a user etcd"
-cmp "$dir/$coreos/tree/etc/etcd/etcd.yaml" deploy/systemd/quick-start/etcd.yaml
+cmp "$dir/$coreos/tree/etc/etcd/etcd.yaml" deploy/systemd/production/etcd.yaml
 cmp "$dir/$coreos/tree/etc/systemd/system/etcd.service" deploy/systemd/exec/etcd.service
 
 # At first, the secret store returns an error message in place of the key.
 mkdir "$dir/shared"
-env -C "$dir/shared" sh -ec "$(block docs/install-systemd.md quick-certificate)" 2>/dev/null
-mv "$dir/shared/tls.key" "$dir/"
+env -C "$dir" PATH="$dir/www:$PATH" bash -ec "$(block docs/install-systemd.md certificates)" >/dev/null
+cp "$dir"/etcd-secrets/{ca.crt,tls.crt,jwt.key} "$dir/shared/"
 echo 'access denied' >"$dir/shared/tls.key"
 for n in "${machines[@]}"; do boot "$n"; done
 until_ok 120 "the failed fetch" every sh -c "journalctl -u etcd | grep 'was not fetched'"
-every sh -ec 'test ! -e /etc/etcd/tls.key; test "$(systemctl show etcd -P ExecMainPID)" = 0' || fail "etcd starts without its key"
-cp "$dir/tls.key" "$dir/shared/"
+every sh -ec 'test ! -e /etc/etcd/tls/tls.key; test "$(systemctl show etcd -P ExecMainPID)" = 0' || fail "etcd starts without its key"
+cp "$dir/etcd-secrets/tls.key" "$dir/shared/"
 until_ok 120 "etcd on every machine" every systemctl status etcd --full --no-pager
 until_ok 60 "a healthy cluster" on $flatcar /opt/bin/etcdinit members
 grep -q '3 of 3 voters are healthy' "$dir/last" || fail "not one cluster of three: $(cat "$dir/last")"
@@ -127,7 +127,7 @@ done
 [ "$(on $without_user stat -c %U /var/lib/etcd/default/member)" = etcd ] || fail "the new user does not own the data"
 on $without_user getent passwd etcd | grep -q nologin || fail "the new user can log in"
 for n in "${machines[@]}"; do closed_to_strangers "$n" "$dir/shared"; done
-rm "$dir"/shared/tls.*
+rm "$dir"/shared/*
 on $coreos systemctl restart etcd || fail "a restart needs the secret store"
 every test -s /var/lib/etcdinit/etcdinit.prom || fail "a machine has no metrics"
 echo "ci: the Ignition example has booted a cluster, on systems with and without their own user etcd"

@@ -207,15 +207,22 @@ power_off() {
 # install_package: etcdinit's .deb, by the manual's command.
 install_package() { every sh -c "$(block docs/install-systemd.md deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not install"; }; }
 
-# closed_to_strangers N FOLDER: the machine's etcd answers another host only with the certificate in this folder, and
-# only root and etcd can read its key.
+# answers URL [OPTION...]: the URL responds to a request from a member's address. The peer port would refuse
+# the members' certificate from any other address.
+answers() { ip netns exec "$lab-${machines[-1]}" curl -fsk --noproxy '*' --http1.1 --max-time 20 -o /dev/null "$@"; }
+
+# opens N PORT/PATH NAME: the machine answers a request with NAME.crt and NAME.key.
+opens() { answers "https://192.0.2.$1:$2" --cert "$3.crt" --key "$3.key"; }
+
+# closed_to_strangers N FOLDER: the machine's etcd answers only requests with the certificate in this folder, and
+# only root and etcd can read its keys.
 closed_to_strangers() {
-	local curl=(ip netns exec "$lab-53" curl -fsk --noproxy '*' --http1.1 --max-time 20 -o /dev/null) url
-	"${curl[@]}" --cert "$2/tls.crt" --key "$2/tls.key" "https://192.0.2.$1:2379/version" || fail "machine $1 refuses the cluster's certificate"
+	local url
+	opens "$1" 2379/version "$2/tls" || fail "machine $1 refuses the cluster's certificate"
 	for url in {http,https}"://192.0.2.$1:"{2379/version,2380/members}; do
-		! "${curl[@]}" "$url" || fail "$url answers without a certificate"
+		! answers "$url" || fail "$url answers without a certificate"
 	done
-	[ "$(on "$1" stat -c %U:%G:%a /etc/etcd/tls.key)" = root:etcd:640 ] || fail "the key on machine $1 has another owner or mode"
+	[ "$(on "$1" stat -c %U:%G:%a /etc/etcd/tls/{tls,jwt}.key | uniq)" = root:etcd:640 ] || fail "a key on machine $1 has another owner or mode"
 }
 
 # snapshots: the names of the files on the shared volume.

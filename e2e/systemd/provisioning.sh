@@ -31,14 +31,17 @@ provisioning_root() {
 	sed -i /pam_loginuid/d "$base_root/etc/pam.d/sshd"
 }
 
-# start_workstation: boot it with a clone and a web server for the package, etcd's archive and the certificate.
+# start_workstation: boot it with a clone and a web server for the package, etcd's archive and the secrets.
 start_workstation() {
 	local machines=("$workstation")
 	start_machines
 	cp -r --parents deploy/systemd "$workstation_clone/"
 	cp $examples/ansible.yaml "$workstation_clone/"
 	cp "$dir"/older/*.deb "$workstation_clone/etcdinit.deb"
-	quick_certificate $provisioned_domain "$workstation_clone"
+	rm -rf "$secrets"
+	desk "$(block "$manual" certificates | sed "s/example.org/$provisioned_domain/")"
+	cp -r "$secrets" "$workstation_clone/"
+	with_tls
 	tar -C "$tools" -ch etcd-3.7/{etcd,etcdctl} | gzip -1 >"$workstation_clone/etcd-linux-amd64.tar.gz"
 	on $workstation systemd-run --quiet python3 -m http.server --directory /srv/etcdinit 8000
 	until_ok 60 "the web server" on $workstation curl -fsSI $downloads/etcdinit.deb
@@ -65,7 +68,7 @@ play_passes() { play -i inventory "$@" || play_fail "fails"; }
 # play_refuses CAUSE [OPTION...]: the playbook fails, and its output matches the cause.
 play_refuses() {
 	! play -i inventory "${@:2}" || play_fail "succeeds despite: $1"
-	grep -q "^fatal.*$1" "$dir/play" || play_fail "does not report: $1"
+	grep -q "^\(fatal\|failed\).*$1" "$dir/play" || play_fail "does not report: $1"
 }
 
 # play_is_idle [OPTION...]: the playbook passes, and reports no change on any host.
@@ -100,13 +103,13 @@ playbook_refusals() {
 playbook_bootstrap() {
 	# The first host already waits for the wrong domain, with that domain's certificate. The second has a setting of its own, and
 	# the third has the size of an earlier inventory.
-	sh_on 81 "$({ block "$manual" quick-certificate; block "$manual" exec; } |
-		sed "s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
+	sh_on 81 "$({ block "$manual" certificates; echo cd etcd-secrets; block "$manual" configure; block "$manual" unit; } |
+		sed "s/{1..5}.example.org/1.wrong.$provisioned_domain/; s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
 	sh_on 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
 	sh_on 83 "printf '%s\n' '# BEGIN etcdinit playbook' ETCDINIT_SIZE=1 '# END etcdinit playbook' >$settings"
 	play_passes --forks 1 --diff
 	! grep -q 'PRIVATE KEY' "$dir/play" || fail "the playbook prints the key"
-	closed_to_strangers 82 "$workstation_clone"
+	closed_to_strangers 82 "$secrets"
 	sh_on 83 'etcdinit members'
 	put ansible
 	healthy ansible
@@ -117,9 +120,9 @@ playbook_bootstrap() {
 	step "Ansible: the corrected run boots the cluster with one fork, and keeps the hosts' settings"
 
 	play_refuses 'discover.*--size' -e size=2 --limit 192.0.2.83
-	cp "$dir"/81/tree/srv/etcdinit/tls.{crt,key} "$workstation_clone/"
-	play_refuses 'tls.crt - differ'
-	cp "$dir"/source/tls.{crt,key} "$workstation_clone/"
+	cp "$dir"/81/tree/srv/etcdinit/etcd-secrets/* "$workstation_clone/etcd-secrets/"
+	play_refuses 'ca.crt - differ'
+	cp "$secrets"/* "$workstation_clone/etcd-secrets/"
 	play_is_idle
 	play_is_idle --check
 	step "Ansible: a wrong size, another certificate, a second run and --check change nothing"
@@ -127,7 +130,7 @@ playbook_bootstrap() {
 
 playbook_rolling_change() {
 	local n ready
-	echo 'listen-metrics-urls: http://127.0.0.1:2381' >>"$workstation_clone/deploy/systemd/quick-start/etcd.yaml"
+	sed -i s/:2381/:2382/ "$workstation_clone/deploy/systemd/production/etcd.yaml"
 
 	# While the first member cannot start, a restart of another one would cost the quorum.
 	sh_on 81 'systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/away'
@@ -138,7 +141,7 @@ playbook_rolling_change() {
 
 	# This run changes no file, and must still make up for those restarts.
 	play_passes
-	every curl -fsS -o /dev/null http://127.0.0.1:2381/health || fail "a member lacks the new setting"
+	every curl -fsS -o /dev/null http://127.0.0.1:2382/health || fail "a member lacks the new setting"
 	for n in 82 83; do
 		[ "$(etcd_time $n ActiveExit)" -gt "$(etcd_time $((n - 1)) ActiveEnter)" ] || fail "machine $n stopped before the previous one was ready"
 	done
@@ -159,7 +162,7 @@ with_playbook() {
 user_data_script() {
 	on $workstation python3 -c 'import sys; from cloudinit import util; print(util.shellify(util.load_yaml(sys.stdin.read())["runcmd"]))' <$examples/cloud-init.yaml |
 		sed "s/^DOMAIN=.*/DOMAIN=$provisioned_domain/; s|https://downloads.example.org|$downloads|; s|https://github.com/[^ ]*-linux-|$downloads/etcd-linux-|" |
-		sed "s|^fetch-secrets .*|curl -sSO $downloads/tls.crt -O $downloads/tls.key|"
+		sed "s|^fetch-secrets .*|curl -sS$(printf " -O $downloads/etcd-secrets/%s" ca.crt tls.crt tls.key jwt.key)|"
 }
 
 # adds_only_the_size N COMMANDS: they add the size to a file without a final newline, and keep an existing size.
@@ -190,14 +193,14 @@ with_user_data() {
 	unprovisioned_machines 84 85 86
 	! on 84 sh -c "${script/etcd-linux/missing}" >/dev/null 2>&1 || fail "the user data continues after a failed download"
 	# Without --fail, curl saves the server's error page, and succeeds.
-	! on 84 sh -c "${script/$downloads\/tls.key/$downloads/missing/tls.key}" >"$dir/last" 2>&1 || fail "the user data continues without the key"
+	! on 84 sh -c "${script/etcd-secrets\/jwt.key/missing/jwt.key}" >"$dir/last" 2>&1 || fail "the user data continues without the key"
 	saw 'was not fetched'
 	on 84 test ! -e /etc/systemd/system/etcd.service || fail "the user data installs the unit without the key"
 	every sh -c "$script" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the user data fails"; }
 	until_ok 90 "a cluster from the user data" every etcdinit members
 	put user-data
-	closed_to_strangers 84 "$workstation_clone"
-	[ "$(on 84 find /tmp /etc -name tls.key)" = /etc/etcd/tls.key ] || fail "the user data leaves a copy of the key"
+	closed_to_strangers 84 "$secrets"
+	[ "$(on 84 find /tmp /etc -name tls.key)" = /etc/etcd/tls/tls.key ] || fail "the user data leaves a copy of the key"
 
 	sh_on 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
 	adds_only_the_size 85 "$script"

@@ -3,11 +3,12 @@
 #
 # First Debian's etcd-server, whose package starts its own cluster, then the reader's own units (own-unit.sh, restricted-units.sh),
 # the examples for automation (provisioning.sh),
-# a current etcd with each of the other setups, then the production example (production.sh). The commands are those of
+# a current etcd with each of the other setups, the way from README.md to production (production.sh, lifecycle.sh), and
+# the upgrade of clusters from an older manual (old-clusters.sh). The commands are those of
 # docs/install-systemd.md, deploy/systemd/README.md and deploy/packages/README.md, word for word and
-# all of them. The daily commands of docs/operations.md and docs/backup.md run on the production example.
+# all of them. The daily commands of docs/operations.md and docs/backup.md run on the production cluster.
 #
-#   ETCDINIT_TEST_ONLY           only these parts, of: debian own own-debian restricted promotion provisioning plugin forms production drill addresses retries packages
+#   ETCDINIT_TEST_ONLY           only these parts, of: debian own own-debian restricted promotion provisioning plugin forms production drill s3-outage old addresses retries packages
 #   ETCDINIT_E2E_DEBIAN          the Debian release of the machines: 12 or 13 (the default)
 #   ETCDINIT_SYSTEMD_ROOT        keep the Debian root in this archive (.cache/systemd/root-RELEASE.tar), and that of provisioning.sh beside it
 #
@@ -24,7 +25,7 @@ finish() {
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
 		for n in "${!booted[@]}"; do rm -rf "${dir:?}/$n"/{tree,work}; done
-		rm -rf "${dir:?}"/{base,provisioning-base,source,older,release}
+		rm -rf "${dir:?}"/{base,provisioning-base,source,older,release,program,old-tree}
 		echo "e2e/systemd: the logs and what the machines wrote are in $dir" >&2
 	fi
 	exit "$1"
@@ -42,6 +43,8 @@ recovery=docs/recovery.md
 # The release to which the machines upgrade from a test build.
 release=$(tools/version | tr -d v)
 settings=/etc/etcd/etcdinit.env
+secrets=$dir/source/etcd-secrets
+host_numbers=() # the N of each machine's name etcd-N, unless they count from 1
 debian=${ETCDINIT_E2E_DEBIAN:-13}
 root_archive=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root-$debian.tar}
 ran=$dir/ran
@@ -49,6 +52,10 @@ ran=$dir/ran
 . e2e/readme.sh
 # shellcheck source=e2e/systemd/production.sh
 . e2e/systemd/production.sh
+# shellcheck source=e2e/systemd/lifecycle.sh
+. e2e/systemd/lifecycle.sh
+# shellcheck source=e2e/systemd/old-clusters.sh
+. e2e/systemd/old-clusters.sh
 # shellcheck source=e2e/systemd/own-unit.sh
 . e2e/systemd/own-unit.sh
 # shellcheck source=e2e/systemd/restricted-units.sh
@@ -70,29 +77,54 @@ without_tls() {
 }
 without_tls
 
-# quick_certificate DOMAIN FOLDER...: make the quick start's certificate, copy it to these folders, and use it for the checks.
-quick_certificate() {
-	local folder variables
-	here "$(block $manual quick-certificate | sed "s/^DOMAIN=.*/DOMAIN=$1/")" 2>"$dir/openssl" || { cat "$dir/openssl" >&2; fail "the quick start's certificate cannot be made"; }
-	for folder in "${@:2}"; do cp "$dir"/source/tls.{crt,key} "$folder/"; done
-	variables=$(block $manual quick-etcdctl)
-	ran "$variables"
+# desk COMMANDS: run them on the trusted machine that keeps etcd-secrets.
+desk() { PATH=$dir/program/usr/bin:$PATH here "$1" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "this fails: $1"; }; }
+
+# certificates [PAGE BLOCK]: make new secrets by the manual's command, and use them for the checks.
+certificates() {
+	rm -rf "$secrets"
+	desk "$(block "${1-$manual}" "${2-certificates}")"
+	with_tls
+}
+
+# with_tls: like without_tls, for a cluster with the manual's certificates and no authentication.
+with_tls() {
 	health=$(block $manual health)
-	etcdctl=(sh -ec "$variables"'; exec etcdctl "$@"' sh)
+	etcdctl=(sh -ec "$(block $manual etcdctl | head -n 1)"'; exec etcdctl "$@"' sh)
 	srv_suffix=-ssl
 }
 
-# quick_start: the manual's section, on the machines 21 to 23.
-quick_start() {
-	quick_certificate example.org "$dir"/2[12]/tree/srv/etcdinit
+# distribute FILE...: copy these secrets to the current folder of all machines.
+distribute() {
+	local n
+	for n in "${machines[@]}"; do (cd "$secrets" && cp "$@" "$dir/$n/tree/srv/etcdinit/"); done
+}
+
+# configure: "Configure the members", in a shell with a strict umask.
+configure() {
+	distribute ca.crt tls.crt tls.key jwt.key
+	every sh -ec 'umask 077; eval "$0"' "$(block $manual configure)" &>"$dir/last" || { cat "$dir/last" >&2; fail "configure: the commands fail"; }
+}
+
+# journal_command PAGE: the command that the page prescribes for a failed start.
+journal_command() { sed -n '/^### If etcd does not start/,/^#/s/^Run `\([^`]*\)`.*/\1/p' "$1" | grep . || fail "$1 has no command for a failed start"; }
+
+# first_cluster: "Start the cluster", on the machines 21 to 23.
+first_cluster() {
+	certificates
 	records
-	! on 23 bash -c "$(block $manual exec)" 2>/dev/null || fail "the quick start succeeds without the certificate"
-	on 23 test ! -e /etc/systemd/system/etcd.service || fail "the quick start continues without the certificate"
-	cp "$dir"/source/tls.{crt,key} "$dir/23/tree/srv/etcdinit/"
-	set_up exec $manual
+	refused 23 "$(block $manual configure)"
+	on 23 test ! -e /etc/etcd/etcd.yaml || fail "the steps continue without the certificates"
+	configure
+	refused 23 "$(block $manual configure)"
+	every sh -ec 'umask 077; eval "$0"' "$(block $manual unit)" &>"$dir/last" || { cat "$dir/last" >&2; fail "unit: the commands fail"; }
 	sh_on 21 'etcdinit discover'
 	saw '*     etcd-1  192.0.2.21  https://'
-	closed_to_strangers 21 "$dir/source"
+	closed_to_strangers 21 "$secrets"
+
+	sh_on 23 'chmod g-r /etc/etcd/tls/tls.key; systemctl restart --no-block etcd'
+	until_ok 60 "the cause of a failed start" on 23 sh -c "$(journal_command $manual) | grep 'tls.key.*permission denied'"
+	must 23 unit
 }
 
 # ctl I ARGUMENT...: etcdctl on the machine with this index.
@@ -104,11 +136,12 @@ ctl() {
 
 # records: the manual's records, with $srv_suffix, for the current machines. Those after the third get copies of the third's.
 records() {
-	local n lines
+	local n lines number
 	printf 'port=53\nlisten-address=192.0.2.53\nbind-interfaces\n%s\n' "$(grep '^local=' $manual)" >"$dir/dns.conf"
 	lines=$(grep -E '^(host-record|srv-host)=' $manual | sed "s/-ssl\._tcp/$srv_suffix._tcp/")
 	for ((n = 1; n <= ${#machines[@]}; n++)); do
-		grep -F "etcd-$((n < 3 ? n : 3)).example.org" <<<"$lines" | sed "s/etcd-3\./etcd-$n./; s/192\.0\.2\.1[123]/192.0.2.${machines[n - 1]}/"
+		number=${host_numbers[n - 1]-$n}
+		grep -F "etcd-$((n < 3 ? n : 3)).example.org" <<<"$lines" | sed "s/etcd-3\./etcd-$number./; s/192\.0\.2\.1[123]/192.0.2.${machines[n - 1]}/"
 	done >>"$dir/dns.conf"
 	dns_down
 	dns_up "$dir/dns.conf"
@@ -131,6 +164,16 @@ install_etcd() {
 	for n in "${machines[@]}"; do install -m 0755 "$tools"/etcd-3.7/{etcd,etcdctl} "$dir/$n/tree/usr/bin/"; done
 }
 
+# install_from FOLDER: the .deb in this folder, on all machines.
+install_from() {
+	local n
+	for n in "${machines[@]}"; do
+		rm "$dir/$n"/tree/srv/etcdinit/dist/packages/*
+		cp "$1"/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
+	done
+	install_package
+}
+
 # set_up BLOCK [PAGE]: a page's commands, on all machines at once.
 set_up() { every sh -ec "$(block "${2-$readme}" "$1")" 2>"$dir/enable" || { cat "$dir/enable" >&2; on "${machines[0]}" systemctl status etcd etcdinit --no-pager --full >&2; fail "$1: the commands fail"; }; }
 
@@ -149,8 +192,8 @@ drop_in_commands() {
 healthy() {
 	until_ok 60 "a healthy cluster" on "${machines[0]}" sh -ec "$health"
 	[ "$(ctl -1 get --print-value-only "$1")" = "of $1" ] || fail "the key $1 is not there"
-	# shellcheck disable=SC2046 # a number each
-	[ "$(ctl 0 member list | cut -d , -f 3 | sort | tr -d '\n')" = "$(printf ' etcd-%d' $(seq ${#machines[@]}))" ] || fail "not the members of the records"
+	# shellcheck disable=SC2046,SC2048 # a number each
+	[ "$(ctl 0 member list | cut -d , -f 3 | sort | tr -d '\n')" = "$(printf ' etcd-%d' ${host_numbers[*]:-$(seq ${#machines[@]})})" ] || fail "not the members of the records"
 }
 put() { ctl 1 put "$1" "of $1" >/dev/null || fail "the key $1 was not written"; }
 
@@ -206,7 +249,7 @@ full_root_disk() {
 	done
 	on "$n" systemctl restart etcd || { on "$n" journalctl -u etcd -u etcdinit -n 10 >&2; fail "a full root disk stops the restart"; }
 	healthy "$1"
-	must "$n" location
+	create_location "$n"
 	save_by_service "$n"
 	[ -n "$(snapshots)" ] || fail "a full root disk stops the backup"
 	rm -r "$dir/shared/snapshots"
@@ -371,14 +414,10 @@ rm -r "/run/systemd/system/$unit.d"
 systemctl daemon-reload' "$@"
 }
 
-# debian_listeners: the listen URLs that the owner of Debian's unit chooses.
-debian_listeners() {
-	every sh -c 'printf "%s\n" ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 >>/etc/default/etcd'
-}
-
 # with_debian: Debian's etcd-server, with the drop-in for a service that variables configure.
 with_debian() {
 	machines=(11 12 13)
+	certificates
 	records
 	start_machines
 	step "booted: systemd $(on 11 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p')"
@@ -390,7 +429,7 @@ with_debian() {
 	exposure etcd.service "Debian's etcd.service"
 	install_package
 	step "Debian's etcd-server is installed and runs a cluster of one on each"
-	debian_listeners
+	debian_settings
 	! every sh -ec "$(drop_in_commands debian); systemctl daemon-reload; systemctl restart etcd" 2>/dev/null || fail "the cluster of Debian's package was taken for ours"
 	for n in "${machines[@]}"; do status_line etcd 43 "$n" "host-$n" '1. systemctl stop etcd' '2. mv /var/lib/etcd/default/member '; done
 	verified etcd.service
@@ -399,7 +438,8 @@ with_debian() {
 	step "refused with 43; followed: ${advice//$'\n'/; }"
 	every sh -ec "$advice"
 	every systemctl restart etcd || { on 11 systemctl status etcd --no-pager --full >&2; fail "etcd does not start"; }
-	on 11 sh -ec "$health" >/dev/null 2>&1 || fail "not healthy"
+	until_ok 60 "a healthy cluster" on 11 sh -ec "$health"
+	closed_to_strangers 11 "$secrets"
 	put debian
 	healthy debian
 	for n in "${machines[@]}"; do
@@ -423,6 +463,7 @@ with_debian() {
 	lose_disk etcd
 	step "a lost disk is refused with 42"
 	shut_down
+	without_tls
 }
 
 # current_machines: three machines with the package and the current etcd.
@@ -460,20 +501,17 @@ alone() {
 
 clear_machines() {
 	every sh -c 'systemctl disable --now etcd etcdinit etcdinit-promote etcdinit-snapshot.timer 2>/dev/null
-rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /var/lib/etcdinit/* /run/etcdinit /etc/etcd/etcdinit.env /etc/etcd/tls.*; systemctl daemon-reload; systemctl reset-failed' || true
+rm -rf /etc/systemd/system/etcd* /var/lib/etcd/* /var/lib/etcdinit/* /run/etcdinit /etc/etcd/*; systemctl daemon-reload; systemctl reset-failed' || true
+	rm -rf "$dir/shared/snapshots"
 	without_tls
 	records
 }
 
 # upgrade: the new .deb on machines that run etcd with the old one's unit enabled.
 upgrade() {
-	local before n
+	local before
 	before=$(on 21 systemctl show etcd -P MainPID)
-	for n in "${machines[@]}"; do
-		rm "$dir/$n"/tree/srv/etcdinit/dist/packages/*
-		cp "$dir"/release/*.deb "$dir/$n/tree/srv/etcdinit/dist/packages/"
-	done
-	every sh -c "$(block $manual deb)" >"$dir/dpkg" 2>&1 || { cat "$dir/dpkg" >&2; fail "the .deb does not upgrade"; }
+	install_from "$dir/release"
 	[ "$(on 21 systemctl show etcd -P MainPID)" = "$before" ] || fail "the upgrade restarted etcd"
 	[ "$(on 21 systemctl is-enabled etcdinit)" = enabled ] || fail "the upgrade disabled etcdinit.service"
 	on 21 etcdinit version | grep -qF "v$release" || fail "the upgrade brought no new version"
@@ -491,9 +529,10 @@ forms() {
 		oneshot)
 			unit=etcdinit
 			every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.service /etc/systemd/system/etcd.service
+			every install -m 0644 /usr/share/etcdinit/examples/config-file/etcd.yaml /etc/etcd/etcd.yaml
 			set_up oneshot
 			;;
-		exec) quick_start ;;
+		exec) first_cluster ;;
 		esac
 		put $form
 		healthy $form
@@ -620,9 +659,10 @@ wanted() {
 	return 1
 }
 build 'make packages VERSION=test' older
-! wanted forms packages || build "$(block $manual build)" release
+dpkg-deb -x "$dir"/older/*.deb "$dir/program"
+! wanted forms old packages || build "$(block $manual build)" release
 lab_download etcd-server etcd-client prometheus-node-exporter less
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 41 42 43 44 45 46 47 {61..75} {80..86} {91..93}
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 28 29 41 42 43 44 45 46 47 {61..75} {80..86} {91..93}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
@@ -638,10 +678,19 @@ if wanted forms; then
 fi
 if wanted production drill; then
 	production
+	if wanted production; then
+		new_name
+		leaked_key
+		retire_new_name
+	fi
+	stop_writer
+	patroni_logs_in
 	drill
 	if [ -x "$tools/seaweedfs/weed" ]; then drill_s3; else echo "ci: SeaweedFS needs micromamba, which is not here: S3 was not tested"; fi
 fi
 if wanted production; then production_changes; fi
+if wanted s3-outage && [ -x "$tools/seaweedfs/weed" ]; then first_boot_without_s3; fi
+if wanted old; then old_clusters; fi
 if wanted addresses; then with_addresses; fi
 if wanted retries; then retries; fi
 if wanted packages; then
@@ -655,4 +704,4 @@ fi
 complete $manual
 complete $readme
 complete $packages
-echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian $debian's etcd from its package's own cluster, etcd 3.7 as exec, config-file and oneshot, and the production example"
+echo "ci: three machines with systemd $(on 21 systemctl --version | sed -n 's/^systemd \([0-9]*\).*/\1/p'): Debian $debian's etcd from its package's own cluster, etcd 3.7 as exec, config-file and oneshot, and from the README to production"
