@@ -250,9 +250,6 @@ restored() {
 	sh_on "$n" 'etcdinit snapshot save'
 }
 
-# stop_on_root_disks: the first step of the restore, without its line for a separate volume.
-stop_on_root_disks() { sh_every "$(commands restore-stop | head -n 1)"; }
-
 # new_volumes: every machine gets an empty data volume.
 new_volumes() { sh_every 'mkdir -p /var/lib/etcd; mount -t tmpfs volume /var/lib/etcd'; }
 
@@ -268,7 +265,7 @@ all_disks() {
 	sh_every 'find /var/lib/etcd -mindepth 1 -delete; rm -f /var/log/pods/*/etcd/*.log; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/'
 	for n in "${machines[@]}"; do until_ok 120 "the wait for the reader on machine $n" shows "$n" log manual://; done
 	sh_every 'test ! -e /var/lib/etcd/member'
-	stop_on_root_disks
+	sh_every "$(commands restore-stop)"
 	restore_on_hosts "${2-}"
 	restored "$1"
 	for n in "${machines[@]}"; do
@@ -293,10 +290,11 @@ over_unusable_data() {
 
 	sh_on "$n" 'etcdinit snapshot status'
 	saw "$snapshot"
-	stop_on_root_disks
+	sh_every "$(commands restore-stop)"
 	stop_ignored_pods "${machines[@]}"
+	for n in "${machines[@]}"; do until_ok 120 "the end of the pod on machine $n" no_etcd "$n"; done
 	sh_every "$(recovery_commands aside)"
-	restore_on_hosts
+	restore_on_hosts "$snapshot"
 	restored before-the-damage
 	sh_every 'test -s /var/lib/etcd/member.aside-*/member/snap/db'
 	delete_old_data
@@ -318,8 +316,8 @@ on_new_nodes() {
 	install_package
 	for n in "${machines[@]}"; do sh_on "$n" 'tar -C / -xpf -' <"$dir/settings-$n.tar"; done
 
-	new_volumes
 	sh_every "$(commands restore-stop)"
+	new_volumes
 	restore_on_hosts "$bucket"
 	sh_every "$(from_section 'Restore on new nodes' '^systemctl ')"
 	restored before-the-new-nodes
@@ -338,9 +336,9 @@ without_a_lost_node() {
 	machines=("${machines[@]:0:2}")
 	boot_without_api "${machines[@]}"
 
-	new_volumes
 	sh_every "$(commands restore-stop)"
 	stop_ignored_pods "${machines[@]}"
+	new_volumes
 	restore_on_hosts "$bucket" "${flag/NAME/$lost}"
 	until_ok 180 "the removal of the lost node" on "${machines[0]}" sh -ec "${remove/NAME/$lost}"
 	restored before-the-lost-node
