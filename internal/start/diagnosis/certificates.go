@@ -13,7 +13,8 @@ func certificateProblem(cause barrier.Cause) (problem, hint string) {
 	case barrier.CauseExpired:
 		return "has expired", "renew the peer certificate, or correct the clock if the date is wrong"
 	case barrier.CauseUnknownAuthority:
-		return "is not signed by a trusted CA", "if each node has made its own CA, copy one set of files everywhere (that of a member with data, if there is one); " +
+		return "is not signed by a trusted CA", "if each node has made its own CA, copy one set of files everywhere " +
+			"(that of a member with data, if there is one); " +
 			"otherwise, add the CA that signed the certificates to every node's peer trusted-ca-file"
 	case barrier.CauseSourceAddress:
 		return "does not cover its source address",
