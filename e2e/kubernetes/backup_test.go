@@ -192,7 +192,7 @@ transformers: [../parameters]
 	apply("location=/backup/etcd/")
 	eventually(t, 2*time.Minute, "an empty location is refused", func() error {
 		out, err := sh(t, "kubectl -n "+ns+" logs etcd-0")
-		if !strings.Contains(out, "restore-allow-empty") || pods(t, ns)["etcd-0"].ready() {
+		if !strings.Contains(out, "there is no snapshot in") || pods(t, ns)["etcd-0"].ready() {
 			return fmt.Errorf("%s %w", out, err)
 		}
 		return nil

@@ -154,16 +154,16 @@ spec:
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
 END
 kubectl -n %[1]s wait pod/stranger --for=condition=Ready --timeout=3m`, i.ns)
-	for _, port := range []string{"2379", "2380"} {
-		// The client may notice the closed connection before it reads the reason.
+	address := must(t, "kubectl -n %s get pod stranger -o jsonpath='{.status.podIP}'", i.ns)
+	for endpoint, port := range map[string]string{"client": "2379", "peer": "2380"} {
+		// etcdctl often notices the closed connection before it reads the reason, so the reason comes from etcd's log.
 		eventually(t, 2*time.Minute, "port "+port+" requires a certificate", func() error {
 			_, err := sh(t, fmt.Sprintf("kubectl -n %[1]s exec stranger -- /usr/local/bin/etcdctl member list --command-timeout=2s "+
 				"--insecure-transport=false --insecure-skip-tls-verify --endpoints=https://etcd-0.etcd.%[1]s.svc.cluster.local:%s", i.ns, port))
 			require.Error(t, err)
-			if !strings.Contains(err.Error(), "certificate required") {
-				return err
-			}
-			return nil
+			_, err = sh(t, fmt.Sprintf(`kubectl -n %s logs etcd-0 -c etcd | grep "rejected connection on %s endpoint.*%s:.*provide a certificate"`,
+				i.ns, endpoint, address))
+			return err
 		})
 	}
 	deletePods(t, i.ns, "stranger")
