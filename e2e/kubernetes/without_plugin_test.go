@@ -108,7 +108,8 @@ func TestChartRecoveryBehindSnapshot(t *testing.T) {
 	o := newOperator(t, connect(t, ns, "", service("etcd-client", ns)))
 	o.release = "etcd"
 	move := func(from, to string) {
-		_, err := s3.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: s3Bucket, Object: to}, minio.CopySrcOptions{Bucket: s3Bucket, Object: from})
+		source := minio.CopySrcOptions{Bucket: s3Bucket, Object: from}
+		_, err := s3.CopyObject(t.Context(), minio.CopyDestOptions{Bucket: s3Bucket, Object: to}, source)
 		require.NoError(t, err)
 		require.NoError(t, s3.RemoveObject(t.Context(), s3Bucket, from, minio.RemoveObjectOptions{}))
 	}

@@ -59,7 +59,8 @@ func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) stri
 			step("Otherwise check that the pods have the right PVCs. If all data is lost", "restore"),
 		}
 	case isQuorumInDoubt:
-		return []string{step("The node of "+mayBeDead[0].name+" may have just failed, so the quorum is unknown. Check again in a minute", "status")}
+		doubt := "The node of " + mayBeDead[0].name + " may have just failed, so the quorum is unknown."
+		return []string{step(doubt+" Check again in a minute", "status")}
 	case awaitsRestart && restarting[0].state == podstate.Missing:
 		return []string{restarting[0].name + " does not exist, which lasts only a moment in a rollout. Otherwise run the command in its line."}
 	case awaitsRestart:

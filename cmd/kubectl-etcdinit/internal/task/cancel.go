@@ -157,7 +157,8 @@ func (c *Canceller) restartInOrder(ctx context.Context, disks []output.Disk) err
 		return err
 	}
 	if !etcdRuns && slices.ContainsFunc(c.cluster.Pods, podstate.IsHeld) {
-		if err := c.prompter.Confirm(ctx, emptyClusterQuestion("restart the pods that may be empty, although etcd runs in no other pod")); err != nil {
+		question := emptyClusterQuestion("restart the pods that may be empty, although etcd runs in no other pod")
+		if err := c.prompter.Confirm(ctx, question); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // CheckCanRun makes the checks that precede restore and recover.
 func (r *Runner) CheckCanRun(ctx context.Context, container string) error {
 	if unfinished := r.cluster.Task(); unfinished.Exists() && unfinished.Container != container {
-		return console.WithHints("the StatefulSet has an unfinished "+unfinished.Command()+". Nothing was changed", FinishOrCancelHints(r.cluster)...)
+		return console.WithHints("the StatefulSet has an unfinished "+unfinished.Command()+". Nothing was changed",
+			FinishOrCancelHints(r.cluster)...)
 	}
 	problems := slices.Concat(podspec.RestartProblems(r.cluster.Set), podspec.TaskProblems(r.cluster.Set, r.cluster.Kubectl))
 	if err := UnsupportedError(r.cluster, podspec.Task{Container: container}.Command(), problems); err != nil {
