@@ -103,6 +103,7 @@ playbook_refusals() {
 playbook_bootstrap() {
 	# The first host already waits for the wrong domain, with that domain's certificate. The second has a setting of its own, and
 	# the third has the size of an earlier inventory.
+	sh_on 81 'rm -r /etc/etcd/tls' # The refused run has copied the keys.
 	sh_on 81 "$({ block "$manual" certificates; echo cd etcd-secrets; block "$manual" configure; block "$manual" unit; } |
 		sed "s/{1..5}.example.org/1.wrong.$provisioned_domain/; s/^DOMAIN=.*/DOMAIN=wrong.$provisioned_domain/; s/systemctl restart/& --no-block/")"
 	sh_on 82 "umask 077; printf ETCDINIT_IF_RUNNING=replace >$settings"
