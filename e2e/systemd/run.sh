@@ -281,16 +281,15 @@ on_terminal() {
 	"${window[@]}" kill-server
 }
 
-# repair_is_readable UNIT: after lose_disk, the recovery page's command shows the cause and each command whole.
+# repair_is_readable: after lose_disk, the recovery page's command shows the cause and each command whole.
 repair_is_readable() {
-	local n=${machines[1]} status command
-	status=$(sed -n '/^## A member has lost its data/,/^## /s/.*`\(systemctl status etcd [^`]*\)`.*/\1/p' $recovery | grep -m 1 .) || fail "$recovery names no command that shows the repair"
-	status=${status/etcd/$1}
-	on_terminal "$n" "$status" >"$dir/screen"
+	local n=${machines[1]} journal command
+	journal=$(sed -n '/^## A member has lost its data/,/^## /s/.*`\(journalctl [^`]*\)`.*/\1/p' $recovery | grep -m 1 .) || fail "$recovery names no command that shows the repair"
+	on_terminal "$n" "$journal" >"$dir/screen"
 	while read -r command; do
-		grep -qF -- "$command" "$dir/screen" || { cat "$dir/screen" >&2; fail "$status does not show: $command"; }
+		grep -qF -- "$command" "$dir/screen" || { cat "$dir/screen" >&2; fail "$journal does not show: $command"; }
 	done < <(echo 'has an empty data directory'; printed)
-	on_terminal "$n" "${status/--no-pager/}" >"$dir/screen"
+	on_terminal "$n" "${journal/--no-pager/}" >"$dir/screen"
 	! grep -qF -- "$(printed | head -n 1)" "$dir/screen" || fail "the pager cuts nothing, so this terminal proves nothing"
 }
 
@@ -558,7 +557,7 @@ forms() {
 		[ $form != exec ] || automatic_restore $form
 		[ $form = config-file ] || heal_alone $form
 		lose_disk $unit
-		repair_is_readable $unit
+		repair_is_readable
 		if [ $form = config-file ]; then
 			heal $form
 			step "the lost member is back, by the refusal's own commands"
