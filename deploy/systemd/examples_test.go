@@ -108,7 +108,9 @@ func TestConfigFileKeepsItsSettings(t *testing.T) {
 
 // Playbooks and user data from v1.19.0 install this file on running members.
 func TestQuickStartKeepsItsSettings(t *testing.T) {
-	security := []string{"cert-file: /etc/etcd/tls.crt", "key-file: /etc/etcd/tls.key", "trusted-ca-file: /etc/etcd/tls.crt", "client-cert-auth: true"}
+	security := []string{
+		"cert-file: /etc/etcd/tls.crt", "key-file: /etc/etcd/tls.key", "trusted-ca-file: /etc/etcd/tls.crt", "client-cert-auth: true",
+	}
 	assert.Equal(t, slices.Concat([]string{
 		"data-dir: /var/lib/etcd/default",
 		"listen-peer-urls: https://0.0.0.0:2380",

@@ -101,8 +101,8 @@ func TestBase(t *testing.T) {
 
 	step("configuration changed", func(t *testing.T) {
 		before := pods(t, "etcd")
-		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../overlays/secret]\ntransformers: [../parameters]\nconfigMapGenerator:\n"+
-			"- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noDelayPatch)
+		dir := kustomization(t, "changed", "namespace: etcd\nresources: [../overlays/secret]\ntransformers: [../parameters]\n"+
+			"configMapGenerator:\n- {name: etcd, behavior: merge, files: [etcd.yaml]}\n"+noDelayPatch)
 		must(t, "{ cat %s; echo 'heartbeat-interval: 150'; echo 'election-timeout: 1500'; } > %s/etcd.yaml",
 			"deploy/kubernetes/overlays/secret/etcd.yaml", dir)
 		must(t, "kubectl apply -k %s", dir)

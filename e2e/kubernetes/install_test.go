@@ -58,9 +58,9 @@ func (i installation) adapt(commands string) string {
 }
 
 // paste runs a page's commands, which must succeed.
-func (i installation) paste(t *testing.T, commands string) string {
+func (i installation) paste(t *testing.T, commands string) {
 	t.Helper()
-	return zsh.succeeds(t, i.adapt(commands))
+	zsh.succeeds(t, i.adapt(commands))
 }
 
 // createTLSSecret takes the first two steps of "Start the cluster", with more names for the members. It runs etcdinit

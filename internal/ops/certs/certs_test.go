@@ -98,7 +98,8 @@ func TestLaterRunOfMembersReplacesOnlyThePair(t *testing.T) {
 
 	require.NoError(t, err)
 	assert.Equal(t, []string{"tls.crt", "tls.key"}, result.Files)
-	assert.Equal(t, []string{"localhost", "etcd-1.example.org", "etcd-2.example.org", "127.0.0.1", "192.0.2.1"}, hostsOf(verified(t, dir, "tls")))
+	want := []string{"localhost", "etcd-1.example.org", "etcd-2.example.org", "127.0.0.1", "192.0.2.1"}
+	assert.Equal(t, want, hostsOf(verified(t, dir, "tls")))
 	for name, content := range contents(t, dir) {
 		assert.Equal(t, strings.HasPrefix(name, "tls."), content != before[name], name)
 	}

@@ -18,7 +18,7 @@ const maxHostLength = 253
 func parseHosts(args []string) ([]string, error) {
 	const label = `[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?`
 	name := regexp.MustCompile(`^(\*\.)?(` + label + `\.)*` + label + `$`)
-	mistypedAddress := regexp.MustCompile(`(^|\.)[0-9]+$`)
+	mistypedAddress := regexp.MustCompile(`(^|\.)\d+$`)
 	var hosts []string
 	for _, arg := range args {
 		host := strings.ToLower(strings.TrimSuffix(arg, "."))

@@ -9,7 +9,8 @@ import (
 
 // Every host that is accepted can be signed, and the certificate lists it in the same form.
 func FuzzParseHosts(f *testing.F) {
-	for _, seed := range []string{"A.example.org.", "*.etcd.default.svc", "192.0.2.1", "2001:DB8::1", "::ffff:192.0.2.1", "[::1]", "a:1", "", "ü"} {
+	seeds := []string{"A.example.org.", "*.etcd.default.svc", "192.0.2.1", "2001:DB8::1", "::ffff:192.0.2.1", "[::1]", "a:1", "", "ü"}
+	for _, seed := range seeds {
 		f.Add(seed)
 	}
 	ca, _, err := newCA()
