@@ -27,10 +27,7 @@ func submatch(t *testing.T, name, pattern string) string {
 // The last nightly run predicts the run for a tag only if both use the same Go version.
 func TestFullStagesUseGoOfRelease(t *testing.T) {
 	enterRoot(t)
-	runsFullStages := submatch(t, ciWorkflow, `KINDS: \$\{\{ (.+) && 'default full'`)
-	require.Contains(t, runsFullStages, "'schedule'")
-	version := submatch(t, releaseWorkflow, `go-version: ([\d.x]+)`)
-	assert.Contains(t, submatch(t, ciWorkflow, `GO_VERSION: (.+)`), "${{ "+runsFullStages+" && '"+version+"' ||")
+	assert.Equal(t, submatch(t, releaseWorkflow, `go-version: ([\d.x]+)`), submatch(t, ciWorkflow, `GO_VERSION: (\S+)`))
 }
 
 // Go finds a version of a nested module by a tag that begins with the module's directory.
