@@ -157,11 +157,11 @@ func (c *cluster) bootMember(ctx context.Context, m *member, change func(*agent.
 	}
 	resolved := filepath.Join(m.dir, "etcd.yaml") // The agent writes this member's configuration here.
 	cfg := agent.Config{
-		Node: agent.Node{Etcd: conf, Timeout: stepTimeout, Log: zap.NewNop(), Discovery: peerset.Options{
+		Etcd: conf, Timeout: stepTimeout, Log: zap.NewNop(), Discovery: peerset.Options{
 			Registry: discovery.Registry{"srv": srv.New}, Source: "srv://" + conf.DiscoverySRV, Size: len(c.members),
 			DNSServers: []netip.AddrPort{c.dns.Addr()},
 			SelfIP:     m.addr, // on separate machines this needs no flag
-		}},
+		},
 		// All members share this machine and the ports, so each etcd listens only on its own address.
 		Handoff: handoff.Options{ListenSelf: true, ConfigOut: resolved},
 		Quorum:  agent.QuorumAll,

@@ -14,7 +14,7 @@ import (
 func (w *world) mountClaim(name, mountPath string, edit func(*core.Container)) {
 	w.Change(func() {
 		spec := &w.Set.Spec
-		spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates, core.PersistentVolumeClaim{ObjectMeta: meta.ObjectMeta{Name: name}})
+		spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates, core.PersistentVolumeClaim{Name: name})
 		starter := &spec.Template.Spec.InitContainers[0]
 		starter.VolumeMounts = append(starter.VolumeMounts, core.VolumeMount{Name: name, MountPath: mountPath})
 		if edit != nil {
@@ -22,7 +22,7 @@ func (w *world) mountClaim(name, mountPath string, edit func(*core.Container)) {
 		}
 		for _, pod := range w.PodNames() {
 			w.Claims[name+"-"+pod] = &core.PersistentVolumeClaim{
-				ObjectMeta: meta.ObjectMeta{Name: name + "-" + pod, UID: "other"}, Spec: core.PersistentVolumeClaimSpec{VolumeName: "pv-" + pod},
+				Name: name + "-" + pod, UID: "other", Spec: core.PersistentVolumeClaimSpec{VolumeName: "pv-" + pod},
 			}
 		}
 	})
@@ -127,7 +127,7 @@ func TestOnlyClaimBesideHostPathNeedsItsName(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.Locked(func() {
 			spec := &w.Set.Spec.Template.Spec
-			spec.Volumes = []core.Volume{{Name: "host", VolumeSource: core.VolumeSource{HostPath: &core.HostPathVolumeSource{}}}}
+			spec.Volumes = []core.Volume{{Name: "host", HostPath: &core.HostPathVolumeSource{}}}
 			spec.InitContainers[0].VolumeMounts = append(spec.InitContainers[0].VolumeMounts, core.VolumeMount{Name: "host", MountPath: "/host"})
 			withArgument("--config-file=/etc/etcd.yaml")(&spec.InitContainers[0])
 		})

@@ -122,7 +122,7 @@ func (s *search) otherScheme(ctx context.Context, pass *resolve.Pass) *discovery
 // is not asked again.
 func (c *candidate) swapped() *candidate {
 	if c.err != nil || c.state == slow {
-		return &candidate{provider: c.provider, ofPod: c.ofPod, state: ended, reply: reply{err: cmp.Or(c.err, os.ErrDeadlineExceeded)}}
+		return &candidate{provider: c.provider, ofPod: c.ofPod, state: ended, err: cmp.Or(c.err, os.ErrDeadlineExceeded)}
 	}
 	p := *c.provider
 	p.service = c.other

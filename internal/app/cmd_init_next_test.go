@@ -32,7 +32,7 @@ func TestRemainingSteps(t *testing.T) {
 		{"a learner that was added by hand", agent.Result{ConfigOut: "out", Learner: true}, []string{"--endpoints"}, "--data-dir"},
 	} {
 		core, logged := observer.New(zap.InfoLevel)
-		logRemainingSteps(zap.New(core), &agent.Config{Node: agent.Node{Etcd: &etcdconf.Config{DataDir: "/data", WALDir: "/wal"}}}, &tt.result)
+		logRemainingSteps(zap.New(core), &agent.Config{Etcd: &etcdconf.Config{DataDir: "/data", WALDir: "/wal"}}, &tt.result)
 		var text strings.Builder
 		for _, entry := range logged.All() {
 			fmt.Fprintln(&text, entry.Message, entry.ContextMap())

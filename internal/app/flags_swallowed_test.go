@@ -15,7 +15,7 @@ import (
 // parseOnly parses a command line, and reports whether the command would have run.
 func parseOnly(t *testing.T, line string) (ran bool, err error) {
 	t.Helper()
-	a := &app{IO: IO{Out: io.Discard, Err: io.Discard}, args: strings.Fields("etcdinit " + line)}
+	a := &app{Out: io.Discard, Err: io.Discard, args: strings.Fields("etcdinit " + line)}
 	commands := a.commands()
 	for _, cmd := range everyCommand(commands) {
 		if cmd.run != nil {

@@ -10,7 +10,7 @@ import (
 // Man returns the manual page etcdinit(8), made from the command line's own
 // declarations. The program itself does not use it.
 func Man(version string) string {
-	top := (&app{IO: IO{Version: version}}).cli()
+	top := (&app{Version: version}).cli()
 	var page roff
 	page.line(".TH etcdinit 8 \"\" \"etcdinit " + text(top.Version) + "\" \"System administration\"")
 	page.section("NAME")

@@ -40,7 +40,7 @@ func TestApplicable(t *testing.T) {
 		{name: "the caller's endpoints", command: "promote", args: []string{"--endpoints=a:1"}, dropped: []string{"ETCDINIT_ENDPOINTS"}},
 	} {
 		file := strings.Join(slices.Concat(tt.kept, tt.dropped), "=value\n") + "=value\n"
-		a := &app{IO: IO{Environ: tt.environ, ConfigDir: t.TempDir()}}
+		a := &app{Environ: tt.environ, ConfigDir: t.TempDir()}
 		writeFiles(t, a.ConfigDir, map[string]string{settings.EnvFile: file})
 		var got []string
 		runInstead(t, a, tt.command, tt.args, func(*cli.Context) error {

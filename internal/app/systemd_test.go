@@ -19,7 +19,7 @@ func TestReadOnlyPathInAUnit(t *testing.T) {
 		{syscall.EROFS, nil, false},
 		{syscall.EACCES, []string{"INVOCATION_ID=1"}, false},
 	} {
-		a := &app{IO: IO{Environ: tt.environ}}
+		a := &app{Environ: tt.environ}
 		err := &exit.Error{Status: exit.Write, Err: &fs.PathError{Op: "open", Path: "/srv/snapshots", Err: tt.cause}}
 		if hints := strings.Join(a.unitHints(err), "\n"); strings.Contains(hints, "ReadWritePaths=") != tt.want {
 			t.Errorf("%v with %v: got the hints %q", tt.cause, tt.environ, hints)

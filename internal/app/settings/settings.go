@@ -130,9 +130,9 @@ func Resolve(ctx context.Context, in Input) (Resolved, error) {
 
 func resolveWith(ctx context.Context, in Input, host *files) (Resolved, error) {
 	r := &resolver{
-		Resolved: Resolved{Environ: in.Environ, typed: typedFlags(in.Args), flags: slices.Clone(in.Flags)},
-		in:       in,
-		files:    host,
+		Environ: in.Environ, typed: typedFlags(in.Args), flags: slices.Clone(in.Flags),
+		in:    in,
+		files: host,
 	}
 	if in.Dir != "" {
 		r.host = host

@@ -94,7 +94,7 @@ func TestCheckOwnEntry(t *testing.T) {
 			}
 			list, err := etcd.InitialMembers()
 			require.NoError(t, err)
-			f := Finder{Etcd: etcd, Options: Options{List: list, Size: tt.size, SizeGiven: tt.size > 0, Resolve: resolve}}
+			f := Finder{Etcd: etcd, List: list, Size: tt.size, SizeGiven: tt.size > 0, Resolve: resolve}
 			if tt.selfIP != "" {
 				f.SelfIP = netip.MustParseAddr(tt.selfIP)
 			}

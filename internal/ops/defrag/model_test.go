@@ -53,7 +53,7 @@ func newModel(voters int) *model {
 	for i := range voters {
 		name := string(rune('a' + i))
 		c.members = append(c.members, &modelMember{
-			Member:  etcdclient.Member{ID: types.ID(i + 1), Name: name, ClientURLs: []string{name}},
+			ID: types.ID(i + 1), Name: name, ClientURLs: []string{name},
 			version: "3.6.16", size: 40e6, inUse: 20e6,
 		})
 	}

@@ -95,7 +95,7 @@ func TestUnreadableRaftSnapshotIsNotSkipped(t *testing.T) {
 
 func TestMoveDownCommandKeepsTheDataAndTheCommit(t *testing.T) {
 	t.Parallel()
-	r := run{Options: Options{RequireMark: "marker"}, dataDir: t.TempDir()}
+	r := run{RequireMark: "marker", dataDir: t.TempDir()}
 	for _, file := range []string{"member/snap/db", "member/wal/0.wal", "member/marker", "member/lost+found/1", "recovery/seed"} {
 		path := filepath.Join(r.dataDir, file)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))

@@ -139,7 +139,7 @@ func TestDownToRemovesEachMemberOnce(t *testing.T) {
 }
 
 func TestSurplusMemberStarts(t *testing.T) {
-	r := removal{Options: Options{DownTo: 3}, result: &Result{}}
+	r := removal{DownTo: 3, result: &Result{}}
 	list := newModel(t, 5).list
 	for _, name := range []string{"", list.Members[1].Name} {
 		list.Members[1].Name = name

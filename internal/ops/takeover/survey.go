@@ -31,7 +31,7 @@ type survivor struct {
 // Ask asks each survivor. It does not read the data directory, so the caller sets Empty.
 func (cfg *Options) Ask(ctx context.Context) (Survey, error) {
 	found := Survey{
-		Preconditions: Preconditions{SameID: true, Listed: true, Voter: true, NeverStarted: true, MetricsRead: true, NeverConnected: true},
+		SameID: true, Listed: true, Voter: true, NeverStarted: true, MetricsRead: true, NeverConnected: true,
 	}
 	answered := make(map[types.ID]bool)
 	var mostApplied uint64

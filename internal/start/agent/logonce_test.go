@@ -10,7 +10,7 @@ import (
 // TestWarningsOnce: the packages that an agent calls again and again log each warning once.
 func TestWarningsOnce(t *testing.T) {
 	core, logged := observer.New(zap.InfoLevel)
-	log := newAgent(Config{Node: Node{Log: zap.New(core)}}).finder().Log
+	log := newAgent(Config{Log: zap.New(core)}).finder().Log
 	for range 3 {
 		log.Warn("an alias", zap.String("peer", "a"))
 		log.Warn("an alias", zap.String("peer", "b"))

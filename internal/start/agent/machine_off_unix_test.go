@@ -95,7 +95,7 @@ func TestMachineOff(t *testing.T) {
 			if me != nodes[2] {
 				clustertest.Blackhole(t, netip.MustParseAddr(nodes[2].ip), int(l.port))
 			}
-			o := &offCluster{changingCluster: changingCluster{Fake: f}, off: *m}
+			o := &offCluster{Fake: f, off: *m}
 			if tt.invited {
 				f.Listed.Members = append(f.Listed.Members, etcdclient.Member{ID: 77, PeerURLs: []string{me.peerURL(me.name)}, IsLearner: true})
 			}

@@ -37,7 +37,7 @@ func startGrowingEtcd(t *testing.T, minor string) growingEtcd {
 	client, err := clientv3.New(clientv3.Config{Endpoints: urls[2:], Logger: zap.NewNop()})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() }) // Its etcd is gone.
-	newcomer, err := New(Config{Start: Start{Plan: planAt(urls[:2], 0), State: Waiting}, CheckLogs: true})
+	newcomer, err := New(Config{Plan: planAt(urls[:2], 0), State: Waiting, CheckLogs: true})
 	require.NoError(t, err)
 	return growingEtcd{client, newcomer, urls[0]}
 }

@@ -36,7 +36,7 @@ func (p *leasePeer) probe(t *testing.T, state State, checkLogs bool) ProbeResult
 	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	b, err := New(Config{Start: Start{Plan: planAt([]string{own, server.URL}, 0), State: state}, CheckLogs: checkLogs})
+	b, err := New(Config{Plan: planAt([]string{own, server.URL}, 0), State: state, CheckLogs: checkLogs})
 	require.NoError(t, err)
 	defer closeIt(t, b)
 	result := b.Round(t.Context()).Peers[0].LastProbe

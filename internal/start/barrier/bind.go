@@ -75,7 +75,7 @@ func identifyListener(ctx context.Context, u hosturl.URL, m *peertls.Checker) Pr
 	}
 	open := m.WithoutChecks()                 // its certificate does not matter: this is only for a message
 	once := func() time.Duration { return 0 } // each connection is used once
-	p := &prober{client: client{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}}
+	p := &prober{checker: open, dial: (&net.Dialer{}).DialContext, clock: once}
 	ctx, cancel := context.WithTimeout(ctx, RoundTime)
 	defer cancel()
 	return p.askURL(ctx, "", u.String(), announcement{}, probeOptions{})

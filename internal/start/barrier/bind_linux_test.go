@@ -25,7 +25,7 @@ func TestCloseFreesTheAddressDespiteACopyOfTheSocket(t *testing.T) {
 		t.Cleanup(func() { assert.NoError(t, copied.Close()) })
 		return l, nil
 	}
-	b, err := Open(t.Context(), Config{Start: Start{Plan: planAt(urls, 0)}, Listen: urls, Bind: listenAndCopy, Log: logger(t)})
+	b, err := Open(t.Context(), Config{Plan: planAt(urls, 0), Listen: urls, Bind: listenAndCopy, Log: logger(t)})
 	require.NoError(t, err)
 	require.NoError(t, b.Close())
 

@@ -296,7 +296,7 @@ func (m Machine) proposal() []ProposalEntry {
 		if slices.Contains(m.Without, member.Name) {
 			continue
 		}
-		entry := ProposalEntry{Seat: roster.Seat{Member: member.ID, Disk: m.Disk}, Nonce: m.Nonce}
+		entry := ProposalEntry{Member: member.ID, Disk: m.Disk, Nonce: m.Nonce}
 		if member.ID != m.Plan.SelfID {
 			entry.Disk, entry.Nonce = m.diskAndNonceOf(member.ID)
 		}

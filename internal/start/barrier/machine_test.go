@@ -37,9 +37,9 @@ func allThree() roster.Roster { return abc(diskA, diskB, diskC) }
 // proposed is a proposal of allThree with the given runs.
 func proposed(a, b, c string) []ProposalEntry {
 	return []ProposalEntry{
-		{Seat: roster.Seat{Member: "a1", Disk: diskA}, Nonce: a},
-		{Seat: roster.Seat{Member: "b1", Disk: diskB}, Nonce: b},
-		{Seat: roster.Seat{Member: "c2", Disk: diskC}, Nonce: c},
+		{Member: "a1", Disk: diskA, Nonce: a},
+		{Member: "b1", Disk: diskB, Nonce: b},
+		{Member: "c2", Disk: diskC, Nonce: c},
 	}
 }
 

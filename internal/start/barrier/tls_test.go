@@ -121,7 +121,7 @@ func TestBadTLSFiles(t *testing.T) {
 			if own := strings.Join(peertls.CheckOwnCert(tt.tls, "127.0.0.1", time.Now()), "\n"); !strings.Contains(own, tt.want) {
 				t.Errorf("own findings: %q", own)
 			}
-			if _, err := New(Config{Start: Start{Plan: planAt([]string{"http://127.0.0.1:1"}, 0)}, TLS: tt.tls}); err == nil ||
+			if _, err := New(Config{Plan: planAt([]string{"http://127.0.0.1:1"}, 0), TLS: tt.tls}); err == nil ||
 				!strings.Contains(err.Error(), tt.want) {
 				t.Errorf("start: %v", err)
 			}

@@ -60,7 +60,7 @@ func bootstrap(w *wal.WAL, members []*membership.Member) error {
 		inLog := membership.Member{
 			ID:             m.ID,
 			RaftAttributes: m.RaftAttributes,
-			Attributes:     membership.Attributes{Name: m.Name},
+			Name:           m.Name,
 		}
 		ctx, err := json.Marshal(inLog)
 		if err != nil {
@@ -200,7 +200,7 @@ func withoutRemoval(entries []*raftpb.Entry, self types.ID, commit uint64) (end 
 
 // promotion is the change that makes a learner a voter, as etcd writes it.
 func promotion(id types.ID) ([]byte, error) {
-	ctx, err := json.Marshal(membership.ConfigChangeContext{Member: membership.Member{ID: id}, IsPromote: true})
+	ctx, err := json.Marshal(membership.ConfigChangeContext{ID: id, IsPromote: true})
 	if err != nil {
 		return nil, err
 	}

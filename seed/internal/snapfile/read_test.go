@@ -96,7 +96,7 @@ func FuzzMembersAgainstEtcd(f *testing.F) {
 		if !filepath.IsLocal(key) || !utf8.ValidString(name) || len(name)+len(value) > 1000 {
 			t.Skip()
 		}
-		started := &membership.Member{ID: types.ID(id), Attributes: membership.Attributes{Name: name, ClientURLs: []string{name}}}
+		started := &membership.Member{ID: types.ID(id), Name: name, ClientURLs: []string{name}}
 		started.RaftAttributes = membership.RaftAttributes{PeerURLs: []string{value}, IsLearner: learner}
 		store := storeWith(started, &membership.Member{ID: 1})
 		if _, err := store.Set(keysPrefix+"/"+key, false, strings.Repeat(value, int(repeat)), v2store.TTLOptionSet{}); err != nil {

@@ -5,12 +5,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestMemberRunsIn(t *testing.T) {
 	t.Parallel()
-	p := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "etcd-1"}, Status: core.PodStatus{PodIP: "192.0.2.1"}}
+	p := &core.Pod{Name: "etcd-1", Status: core.PodStatus{PodIP: "192.0.2.1"}}
 	assert.True(t, Member{Name: "etcd-1"}.runsIn(p))
 	assert.True(t, Member{MemberName: "etcd-1"}.runsIn(p))
 	assert.True(t, Member{PeerURLs: []string{":", "https://etcd-1.etcd:2380"}}.runsIn(p))
@@ -20,7 +19,7 @@ func TestMemberRunsIn(t *testing.T) {
 
 func TestOnlyHealthyVotersCount(t *testing.T) {
 	t.Parallel()
-	own := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "a"}}
+	own := &core.Pod{Name: "a"}
 	for name, third := range map[string]Member{
 		"a learner": {Role: "learner", Standing: "same"}, "not a member": {Standing: "same"}, "unreachable": {Role: "voter", Standing: "silent"},
 	} {
@@ -33,7 +32,7 @@ func TestOnlyHealthyVotersCount(t *testing.T) {
 
 func TestQuorumWithoutUnidentifiedMember(t *testing.T) {
 	t.Parallel()
-	pod := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "etcd-2"}, Spec: core.PodSpec{
+	pod := &core.Pod{Name: "etcd-2", Spec: core.PodSpec{
 		InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{Name: "etcd"}},
 	}}
 	pod.Status.ContainerStatuses = []core.ContainerStatus{{Name: "etcd", State: core.ContainerState{Running: &core.ContainerStateRunning{}}}}
@@ -52,7 +51,7 @@ func TestQuorumWithoutLeavingMembers(t *testing.T) {
 	t.Parallel()
 	pod := func(name string) *core.Pod {
 		spec := core.PodSpec{InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{}}}
-		return &core.Pod{ObjectMeta: meta.ObjectMeta{Name: name}, Spec: spec}
+		return &core.Pod{Name: name, Spec: spec}
 	}
 	report := Report{Voters: 3, Members: []Member{{Name: "a", Role: "voter", Standing: "same"}, {Name: "b", Role: "voter", Standing: "same"}}}
 	assert.False(t, report.HasQuorumWithout([]*core.Pod{pod("a")}, 2))

@@ -139,7 +139,7 @@ func (c *Cluster) Refresh(ctx context.Context) error {
 	firstOrdinal := cmp.Or(set.Spec.Ordinals, &apps.StatefulSetOrdinals{}).Start
 	var pods []*core.Pod
 	for n := range *set.Spec.Replicas {
-		pod := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: fmt.Sprintf("%s-%d", set.Name, firstOrdinal+n)}}
+		pod := &core.Pod{Name: fmt.Sprintf("%s-%d", set.Name, firstOrdinal+n)}
 		if i := slices.IndexFunc(list.Items, func(p core.Pod) bool { return p.Name == pod.Name }); i >= 0 {
 			pod = &list.Items[i]
 		}
@@ -176,7 +176,7 @@ func (c *Cluster) Pod(name string) *core.Pod {
 	if i := slices.IndexFunc(c.Pods, func(p *core.Pod) bool { return p.Name == name }); i >= 0 {
 		return c.Pods[i]
 	}
-	return &core.Pod{ObjectMeta: meta.ObjectMeta{Name: name}}
+	return &core.Pod{Name: name}
 }
 
 // PodsExcept returns the pods other than the one with the name.

@@ -41,11 +41,10 @@ func (c *Cluster) Secret(ctx context.Context, name string) (*core.Secret, error)
 // RunJob runs one of the CronJob's pods with other arguments. A failure of etcdinit is in the output's status.
 func (c *Cluster) RunJob(ctx context.Context, j *podspec.Job, args ...string) (output.Log, error) {
 	template := j.Template().DeepCopy()
-	pod := &core.Pod{ObjectMeta: meta.ObjectMeta{
+	pod := &core.Pod{
 		GenerateName: j.CronJob.Name + "-", Labels: template.Labels, Annotations: template.Annotations,
 		// If the plugin is killed, the pod remains until the CronJob is deleted.
-		OwnerReferences: []meta.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: j.CronJob.Name, UID: j.CronJob.UID}},
-	}, Spec: template.Spec}
+		OwnerReferences: []meta.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: j.CronJob.Name, UID: j.CronJob.UID}}, Spec: template.Spec}
 	pod.Spec.RestartPolicy = core.RestartPolicyNever
 	container := &pod.Spec.Containers[j.Index]
 	container.Command = j.Program

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 func TestOnlyKnownKeysMeanLocal(t *testing.T) {
@@ -42,7 +41,7 @@ func TestPlacement(t *testing.T) {
 	t.Parallel()
 	node := func(name string, ready core.ConditionStatus) *core.Node {
 		conditions := []core.NodeCondition{{Type: core.NodeDiskPressure, Status: core.ConditionUnknown}, {Type: core.NodeReady, Status: ready}}
-		return &core.Node{ObjectMeta: meta.ObjectMeta{Name: name}, Status: core.NodeStatus{Conditions: conditions}}
+		return &core.Node{Name: name, Status: core.NodeStatus{Conditions: conditions}}
 	}
 	alive, troubled, dead := node("a", "True"), node("b", "False"), node("c", "Unknown")
 	inZone := core.NodeSelectorRequirement{Key: "zone", Operator: core.NodeSelectorOpIn, Values: []string{"z"}}

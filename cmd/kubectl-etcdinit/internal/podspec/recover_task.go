@@ -58,7 +58,7 @@ func (s *Starter) rescueAdditions(t Task) Additions {
 	if s.usesPluginInImage() {
 		unsetVariable(&rescue, VariableOf("discovery")) // etcd's discovery-srv setting applies instead.
 	}
-	volume := core.Volume{Name: programVolume, VolumeSource: core.VolumeSource{EmptyDir: &core.EmptyDirVolumeSource{}}}
+	volume := core.Volume{Name: programVolume, EmptyDir: &core.EmptyDirVolumeSource{}}
 	return Additions{Containers: []core.Container{copier, rescue}, Volumes: []core.Volume{volume}}
 }
 

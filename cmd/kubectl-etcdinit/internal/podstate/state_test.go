@@ -109,7 +109,7 @@ func TestClassify(t *testing.T) {
 		"no longer young":      {changes: []change{age(restartTime)}, want: Waiting},
 		"a slow probe":         {changes: []change{age(restartTime), slowProbe}, want: Restarting},
 	} {
-		p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: ago(time.Hour)}, Spec: core.PodSpec{
+		p := &core.Pod{UID: "1", CreationTimestamp: ago(time.Hour), Spec: core.PodSpec{
 			InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{Name: "etcd"}},
 		}}
 		for _, apply := range test.changes {
@@ -124,7 +124,7 @@ func TestClassify(t *testing.T) {
 func TestHasLongBeenUnschedulable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: meta.Now()}}
+		p := &core.Pod{UID: "1", CreationTimestamp: meta.Now()}
 		p.Status.Conditions = []core.PodCondition{{Type: core.PodScheduled, Status: core.ConditionFalse}}
 		time.Sleep(provisioningTime)
 		assert.False(t, HasLongBeenUnschedulable(p))
@@ -137,7 +137,7 @@ func TestHasLongBeenUnschedulable(t *testing.T) {
 
 func TestNeedsCancel(t *testing.T) {
 	t.Parallel()
-	p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1"}}
+	p := &core.Pod{UID: "1"}
 	assert.False(t, NeedsCancel(p))
 	p.Spec.InitContainers = []core.Container{{Name: "etcdinit-task-restore"}}
 	assert.True(t, NeedsCancel(p))
@@ -169,7 +169,7 @@ func TestLacksSandboxWithoutTheCondition(t *testing.T) {
 func TestLacksSandboxCountsFromScheduling(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	p := &core.Pod{ObjectMeta: meta.ObjectMeta{UID: "1", CreationTimestamp: meta.NewTime(now.Add(-time.Hour))}}
+	p := &core.Pod{UID: "1", CreationTimestamp: meta.NewTime(now.Add(-time.Hour))}
 	p.Status = core.PodStatus{Phase: core.PodPending, Conditions: []core.PodCondition{
 		{Type: core.PodScheduled, Status: core.ConditionTrue, LastTransitionTime: meta.NewTime(now)},
 		{Type: core.PodReadyToStartContainers, Status: core.ConditionFalse},

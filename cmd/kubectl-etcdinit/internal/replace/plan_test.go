@@ -49,12 +49,12 @@ func TestPlanReplacement(t *testing.T) {
 		"a damaged learner":              {disk: output.Disk{Kind: output.DiskDamaged, MemberID: "m1"}, own: learner, want: yes},
 		"a learner's predecessor":        {disk: valid, own: inspect.Member{Role: "learner", ID: "m2"}, want: yes, mayBeUsable: true},
 	} {
-		p := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: "etcd-1"}, Spec: core.PodSpec{
+		p := &core.Pod{Name: "etcd-1", Spec: core.PodSpec{
 			InitContainers: []core.Container{{Name: "etcdinit", Args: []string{"init"}}}, Containers: []core.Container{{Name: "etcd"}},
 		}}
 		run := core.ContainerState{Terminated: &core.ContainerStateTerminated{ExitCode: test.failure}}
 		p.Status.InitContainerStatuses = []core.ContainerStatus{{Name: "etcdinit", State: run}}
-		claim := &core.PersistentVolumeClaim{ObjectMeta: meta.ObjectMeta{Name: "data-etcd-1"}}
+		claim := &core.PersistentVolumeClaim{Name: "data-etcd-1"}
 		if !test.isUnbound {
 			claim.Spec.VolumeName = "pv"
 		}
@@ -98,7 +98,7 @@ func TestCheckQuorumRemains(t *testing.T) {
 		var pods []*core.Pod
 		var report inspect.Report
 		for i, kind := range strings.Fields(kinds) {
-			p := &core.Pod{ObjectMeta: meta.ObjectMeta{Name: string(rune('a' + i)), UID: "1", Annotations: marks[kind]}}
+			p := &core.Pod{Name: string(rune('a' + i)), UID: "1", Annotations: marks[kind]}
 			if kind != "down" {
 				p.Status.Conditions = []core.PodCondition{{Type: core.PodReady, Status: core.ConditionTrue}}
 			}

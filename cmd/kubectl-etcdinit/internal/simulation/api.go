@@ -132,8 +132,8 @@ func (w *Cluster) patchStatefulSet(body []byte) (code int, object any) {
 	if !equality.Semantic.DeepEqual(set.Spec, w.Set.Spec) {
 		set.Generation++
 		w.history = append(w.history, apps.ControllerRevision{
-			ObjectMeta: meta.ObjectMeta{OwnerReferences: []meta.OwnerReference{{UID: set.UID, Controller: new(true)}}},
-			Revision:   set.Generation, Data: runtime.RawExtension{Raw: patched},
+			OwnerReferences: []meta.OwnerReference{{UID: set.UID, Controller: new(true)}},
+			Revision:        set.Generation, Data: runtime.RawExtension{Raw: patched},
 		})
 		w.record("template: %s", podspec.TaskOf(&set.Spec.Template.Spec).Command())
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
@@ -39,8 +38,8 @@ func (w *Cluster) serveNodes(name string) (code int, object any) {
 		}
 		if !slices.ContainsFunc(list.Items, func(n core.Node) bool { return n.Name == name }) {
 			list.Items = append(list.Items, core.Node{
-				ObjectMeta: meta.ObjectMeta{Name: name, Labels: map[string]string{core.LabelHostname: name, core.LabelTopologyZone: name}},
-				Spec:       spec, Status: core.NodeStatus{Conditions: []core.NodeCondition{ready}},
+				Name: name, Labels: map[string]string{core.LabelHostname: name, core.LabelTopologyZone: name},
+				Spec: spec, Status: core.NodeStatus{Conditions: []core.NodeCondition{ready}},
 			})
 		}
 	}
