@@ -48,11 +48,13 @@ func TestCheckAdvertise(t *testing.T) {
 		{"http://m:2380", false, 1},
 	} {
 		lookups := 0
-		f := Finder{Etcd: &etcdconf.Config{AdvertisePeerURLs: strings.Fields(tt.urls)},
+		f := Finder{
+			Etcd: &etcdconf.Config{AdvertisePeerURLs: strings.Fields(tt.urls)},
 			Resolve: func(_ context.Context, _, host string) ([]netip.Addr, error) {
 				lookups++
 				return addrs(system[host]), nil
-			}}
+			},
+		}
 		if err := f.CheckAdvertise(t.Context(), found); (err == nil) != tt.ok || lookups != tt.lookups {
 			t.Errorf("%q: got %v after %d lookups, want accepted: %t after %d", tt.urls, err, lookups, tt.ok, tt.lookups)
 		}
@@ -62,10 +64,12 @@ func TestCheckAdvertise(t *testing.T) {
 func TestExpiredLookupOfAnAliasIsNoMistake(t *testing.T) {
 	t.Parallel()
 	found := Set{Peers: []discovery.Peer{{Host: "m1.example.org", Port: 2380, PeerURLs: []string{"http://m1.example.org:2380"}}}}
-	f := Finder{Etcd: &etcdconf.Config{AdvertisePeerURLs: []string{"http://alias:2380"}},
+	f := Finder{
+		Etcd: &etcdconf.Config{AdvertisePeerURLs: []string{"http://alias:2380"}},
 		Resolve: func(_ context.Context, _, host string) ([]netip.Addr, error) {
 			return nil, &net.DNSError{Name: host, Err: "i/o timeout", IsTimeout: true}
-		}}
+		},
+	}
 	err := f.CheckAdvertise(t.Context(), found)
 	if !dial.LookupExpired(err) || exit.Of(err) == exit.Config || !strings.Contains(err.Error(), "lookup alias") {
 		t.Errorf("got %v with status %d, want the expired lookup, and no error of the configuration", err, exit.Of(err))

@@ -112,7 +112,7 @@ func (c *tempCopy) crypt(p []byte, offset int64) {
 	}
 	var counter, skipped [aes.BlockSize]byte
 	binary.BigEndian.PutUint64(counter[8:], uint64(offset/aes.BlockSize))
-	stream := cipher.NewCTR(c.key, counter[:])
+	stream := cipher.NewCTR(c.key, counter[:]) //nolint:gosec // Each file has its own random key.
 	within := offset % aes.BlockSize
 	stream.XORKeyStream(skipped[:within], skipped[:within])
 	stream.XORKeyStream(p, p)

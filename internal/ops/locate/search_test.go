@@ -42,9 +42,11 @@ func TestSearchWaitsForDiscovery(t *testing.T) {
 			var logged strings.Builder
 			display := progress.NewDisplay(io.Discard, false)
 			display.SetLogger(logTo(&logged))
-			finder := &peerset.Finder{Etcd: &etcdconf.Config{}, Log: zap.NewNop(),
+			finder := &peerset.Finder{
+				Etcd: &etcdconf.Config{}, Log: zap.NewNop(),
 				Source: "slow:", Size: 1,
-				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }}}
+				Registry: discovery.Registry{"slow": func(*url.URL, discovery.Env) (discovery.Provider, error) { return slowSource{}, nil }},
+			}
 			target := Target{Finder: finder, Endpoints: []string{"unix://none:1"}}
 			at := (&Search{Target: target, Timeout: timeout, Progress: display}).discover(t.Context())
 			if (at.DiscoveryErr == nil) != answers || !strings.Contains(logged.String(), "waiting: discovery") {

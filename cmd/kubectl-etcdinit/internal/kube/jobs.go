@@ -44,7 +44,9 @@ func (c *Cluster) RunJob(ctx context.Context, j *podspec.Job, args ...string) (o
 	pod := &core.Pod{
 		GenerateName: j.CronJob.Name + "-", Labels: template.Labels, Annotations: template.Annotations,
 		// If the plugin is killed, the pod remains until the CronJob is deleted.
-		OwnerReferences: []meta.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: j.CronJob.Name, UID: j.CronJob.UID}}, Spec: template.Spec}
+		OwnerReferences: []meta.OwnerReference{{APIVersion: "batch/v1", Kind: "CronJob", Name: j.CronJob.Name, UID: j.CronJob.UID}},
+		Spec:            template.Spec,
+	}
 	pod.Spec.RestartPolicy = core.RestartPolicyNever
 	container := &pod.Spec.Containers[j.Index]
 	container.Command = j.Program

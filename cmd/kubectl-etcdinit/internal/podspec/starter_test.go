@@ -58,8 +58,10 @@ func TestRestoreAdditions(t *testing.T) {
 	t.Parallel()
 	set := readManifest[apps.StatefulSet](t, "statefulset.yaml")
 	spec := &set.Spec.Template.Spec
-	spec.Volumes = []core.Volume{{Name: "own",
-		PersistentVolumeClaim: &core.PersistentVolumeClaimVolumeSource{ClaimName: "backup", ReadOnly: true}}}
+	spec.Volumes = []core.Volume{{
+		Name:                  "own",
+		PersistentVolumeClaim: &core.PersistentVolumeClaimVolumeSource{ClaimName: "backup", ReadOnly: true},
+	}}
 	s := FindStarter(spec)
 	b, err := AsBackupJob(AsJob(readManifest[batch.CronJob](t, "cronjob.yaml"), []string{"snapshot"}))
 	require.NoError(t, err)
