@@ -190,3 +190,22 @@ func TestRecoverExplainsOutdatedCommit(t *testing.T) {
 		w.wantHealthy("c2", revision)
 	})
 }
+
+// A kubelet reports late. A pod that finished the dry run with the others' old pods would never answer their new ones.
+func TestDryRunRestartsPodWhoseStatusLags(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.loseQuorum()
+		w.killOnEvent("recover --yes", "create etcd-2")
+		hideProgress := func() {
+			w.Locked(func() {
+				w.Pods["etcd-2"].Status.InitContainerStatuses = nil
+				w.Volumes["etcd-2"].StartDelay = time.Since(w.Pods["etcd-2"].CreationTimestamp.Time) + 5*time.Second
+			})
+		}
+		r := w.runAs(user{send: w.before("^PATCH .*/statefulsets/", hideProgress)}, "recover --yes")
+		require.NoError(t, r.err)
+		assert.Contains(t, r.text, "for a dry run.\nRestarting etcd-0.\nRestarting etcd-1.\nRestarting etcd-2.\n")
+		w.wantHealthy("c2", clusterRevision)
+	})
+}
