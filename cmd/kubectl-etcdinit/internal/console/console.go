@@ -55,7 +55,7 @@ func (c *Console) Warn(format string, args ...any) { c.Say("Warning: "+format, a
 
 // ShowWait reports what a long wait for subject is waiting for. It calls cause only from time to time,
 // because that may read a log. Only one goroutine may wait for a subject.
-func (c *Console) ShowWait(subject string, cause func() string) {
+func (c *Console) ShowWait(ctx context.Context, subject string, cause func() string) {
 	now := time.Now()
 	c.mu.Lock()
 	state := c.waits[subject]
@@ -65,7 +65,11 @@ func (c *Console) ShowWait(subject string, cause func() string) {
 	}
 	if now.Sub(state.readAt) >= ProgressInterval {
 		state.readAt = now
-		if text := cause(); text != state.cause || now.Sub(state.shownAt) >= reminderInterval {
+		text := cause()
+		if ctx.Err() != nil { // The text may rest on requests that were interrupted.
+			return
+		}
+		if text != state.cause || now.Sub(state.shownAt) >= reminderInterval {
 			c.Say("  waiting for %s: %s", subject, text)
 			state.cause = text
 			state.shownAt = now

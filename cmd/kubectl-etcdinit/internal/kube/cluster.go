@@ -157,7 +157,7 @@ func (c *Cluster) Poll(ctx context.Context, done func() (bool, error)) error {
 			return false, err
 		}
 		if err != nil {
-			c.User.ShowWait("the StatefulSet", err.Error)
+			c.User.ShowWait(ctx, "the StatefulSet", err.Error)
 			return false, nil //nolint:nilerr // The next poll retries.
 		}
 		return done()

@@ -72,7 +72,7 @@ func (c *Cluster) createPod(ctx context.Context, pod *core.Pod) (created *core.P
 	err = pollEverySecond(ctx, func() (bool, error) {
 		created, err = c.podClient().Create(ctx, pod, meta.CreateOptions{FieldManager: fieldManager})
 		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota") && time.Now().Before(deadline) {
-			c.User.ShowWait("the ResourceQuota", err.Error)
+			c.User.ShowWait(ctx, "the ResourceQuota", err.Error)
 			return false, nil
 		}
 		return true, err

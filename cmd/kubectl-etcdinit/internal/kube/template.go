@@ -57,7 +57,7 @@ func (c *Cluster) ReplaceTask(ctx context.Context, seen podspec.Task, added pods
 	if _, err := c.client.AppsV1().StatefulSets(c.Set.Namespace).Patch(ctx, c.Set.Name, types.JSONPatchType, patch, options); err != nil {
 		return console.WithHints("cannot change the StatefulSet: "+err.Error(), "fix the cause, and run the command again")
 	}
-	return c.Poll(ctx, func() (bool, error) { return c.IsTemplateObserved(), nil })
+	return c.Poll(ctx, func() (bool, error) { return c.IsTemplateObserved(ctx), nil })
 }
 
 // replaceTaskItems returns the operations that remove a task's items from a list in the pod template, and insert added.
@@ -78,11 +78,11 @@ func replaceTaskItems[T any](field string, items, added []T, index int, nameOf f
 }
 
 // IsTemplateObserved reports whether a deleted pod would return with the current template.
-func (c *Cluster) IsTemplateObserved() bool {
+func (c *Cluster) IsTemplateObserved(ctx context.Context) bool {
 	if c.Set.Status.ObservedGeneration == c.Set.Generation {
 		return true
 	}
-	c.User.ShowWait("the StatefulSet controller", func() string { return "it has not seen the change yet" })
+	c.User.ShowWait(ctx, "the StatefulSet controller", func() string { return "it has not seen the change yet" })
 	return false
 }
 

@@ -81,7 +81,8 @@ func (c *Canceller) cancel(ctx context.Context, unfinished podspec.Task) (dataRe
 		return false, err
 	}
 	check := beginFateCheck(ctx, c.cluster, unfinished, disks)
-	if err := c.cluster.Poll(ctx, func() (bool, error) { return !c.cluster.MostPodsReady() || c.waiter.isMinReadyOver(), nil }); err != nil {
+	mayRollOut := func() (bool, error) { return !c.cluster.MostPodsReady() || c.waiter.isMinReadyOver(ctx), nil }
+	if err := c.cluster.Poll(ctx, mayRollOut); err != nil {
 		return false, err
 	}
 	if err := c.rollout.removeTask(ctx, unfinished); err != nil {

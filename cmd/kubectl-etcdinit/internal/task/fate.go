@@ -163,7 +163,7 @@ func (f *fateCheck) fateOfRunningCluster(ctx context.Context) dataFate {
 			report, _ := inspect.Members(ctx, f.cluster, ready[0].Name)
 			id = report.ClusterID
 		}
-		f.cluster.User.ShowWait("the members", func() string { return "they have not reported their cluster's ID" })
+		f.cluster.User.ShowWait(ctx, "the members", func() string { return "they have not reported their cluster's ID" })
 		return id != "" || time.Now().After(deadline), nil
 	})
 	switch id {

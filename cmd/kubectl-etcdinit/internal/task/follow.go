@@ -31,7 +31,7 @@ func (r *Runner) Follow(ctx context.Context, s Stage) error {
 		if r.cluster.Task() != s.Task {
 			return false, r.cluster.TaskChangedError()
 		}
-		if !r.cluster.IsTemplateObserved() {
+		if !r.cluster.IsTemplateObserved(ctx) {
 			return false, nil
 		}
 		r.extendRescue(s, stale)
