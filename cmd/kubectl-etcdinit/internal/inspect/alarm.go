@@ -149,6 +149,8 @@ func (a AlarmCheck) Suspects(pods []*core.Pod) ([]*core.Pod, error) {
 		return nil, errors.New(cmp.Or(console.OneLine(r.Comparison.Why), "etcdinit has not found a member that differs"))
 	case r.Voters <= len(pods)/2:
 		return nil, errors.New("the remaining voters agree, but are not a majority of the pods")
+	case slices.ContainsFunc(listed, Member.IsLearner): // etcdinit does not clear the alarm beside a learner.
+		return nil, errors.New("the voters agree, but a learner may have wrong data")
 	}
 	if removed := lists.Filter(pods, func(p *core.Pod) bool { return r.MemberIn(p).ID == "" }); len(removed) > 0 {
 		return removed, nil

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	core "k8s.io/api/core/v1"
 )
 
@@ -26,4 +27,20 @@ func TestSuspectsNeedOnePodForEachMember(t *testing.T) {
 		assert.ErrorContains(t, err, "cannot tell which pod", name)
 		assert.Empty(t, suspects, name)
 	}
+}
+
+func TestRemovedMemberIsNoSuspectBesideALearner(t *testing.T) {
+	t.Parallel()
+	pods := []*core.Pod{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "d"}, {Name: "removed"}}
+	voters := []Member{{Name: "a", ID: "1"}, {Name: "b", ID: "2"}, {Name: "c", ID: "3"}}
+	check := AlarmCheck{Report: Report{Voters: 3, Members: voters, Comparison: &Comparison{Verdict: verdictAllAgree}}}
+	suspects, err := check.Suspects(pods)
+	require.NoError(t, err)
+	assert.Equal(t, pods[3:], suspects)
+
+	check.Report.Members = append(check.Report.Members, Member{Name: "d", ID: "4", Role: "learner"})
+	suspects, err = check.Suspects(pods)
+
+	require.ErrorContains(t, err, "a learner may have wrong data")
+	assert.Empty(t, suspects)
 }
