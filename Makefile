@@ -39,6 +39,7 @@ quick: ## run only the unit tests that need no etcd, compiler or long wait
 
 # The profiles of the unit tests and of the program under e2e are joined. The folder for the program's
 # counters is open to all, because tests run the program as other users.
+# Processes that are killed or that run exec write no coverage data, so they are not counted.
 .PHONY: cover
 cover: ## write unit (COVER_UNIT) and e2e (COVER_E2E) test coverage to bin/cover.out (requires root on Linux)
 	@set -euo pipefail; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
