@@ -3,11 +3,13 @@ package agent
 import (
 	"context"
 	"net/http"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/report/progress"
@@ -19,6 +21,12 @@ import (
 // podBesideQuorum returns the pod m1, which reaches m2. m2 has a quorum with m3, which answers only after serveM3.
 func podBesideQuorum(t *testing.T, hosts ...string) (p *statefulPod, serveM3 func()) {
 	t.Helper()
+	return podBesidePeer(t, http.StatusOK, hosts...)
+}
+
+// podBesidePeer is podBesideQuorum with peers that answer the request for their quorum with this HTTP status.
+func podBesidePeer(t *testing.T, quorumStatus int, hosts ...string) (p *statefulPod, serveM3 func()) {
+	t.Helper()
 	p = podWithVolume(t, "m1", hosts...)
 	p.hosts = map[string]string{"m2.etcd": p.lab.ip(2), "m3.etcd": p.lab.ip(3)}
 	state := p.state(t)
@@ -28,7 +36,7 @@ func podBesideQuorum(t *testing.T, hosts ...string) (p *statefulPod, serveM3 fun
 	}
 	etcd := http.NewServeMux()
 	etcd.Handle("/", fakeEtcd(state.ClusterID.String(), func() []listed { return list }))
-	etcd.HandleFunc("/downgrade/enabled", func(http.ResponseWriter, *http.Request) {})
+	etcd.HandleFunc("/downgrade/enabled", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(quorumStatus) })
 	p.serve(t, p.lab.ip(2), etcd)
 	return p, func() { p.serve(t, p.lab.ip(3), etcd) }
 }
@@ -68,6 +76,23 @@ func TestRestartedPodAwaitsVoters(t *testing.T) {
 	}
 }
 
+func TestWaitForVotersHasItsOwnTimeLimit(t *testing.T) {
+	t.Parallel()
+	p, serveM3 := podBesideQuorum(t, hostsBelow(".etcd")...)
+	var exempted time.Duration
+	run := p.restartUntilItWaits(t, func(c *Config) {
+		c.Timeout = 0 // Without a deadline to move, the agent keeps the exempted time.
+		c.beforeStep = func(a *agent, _ decision.Outcome) { exempted = a.timeLimit.credit }
+	})
+	left := run.last().Left
+	serveM3()
+	run.ok()
+
+	assert.Positive(t, left)
+	assert.LessOrEqual(t, left, votersTime)
+	assert.Positive(t, exempted, "the wait counts against --timeout")
+}
+
 func TestSignalEndsTheWaitForVoters(t *testing.T) {
 	t.Parallel()
 	p, _ := podBesideQuorum(t, hostsBelow(".etcd")...)
@@ -94,6 +119,40 @@ func TestWhoDoesNotAwaitVoters(t *testing.T) {
 			run.ok()
 			assert.NotEqual(t, waitForM3, run.last().For)
 		})
+	}
+}
+
+// A pod without a subdomain has no FQDN in its hosts file.
+func TestOnlyARealStartInAPodAwaitsVoters(t *testing.T) {
+	var c Config
+	c.Discovery.HostsFile = os.DevNull
+	assert.False(t, c.startsPod())
+	c.Discovery.Pod = true
+	assert.True(t, c.startsPod())
+	c.mode = modeDry
+	assert.False(t, c.startsPod())
+}
+
+// etcd 3.4 does not know the request, and a later etcd fails it without a quorum.
+func TestPeerThatShowsNoQuorumDelaysNoRestart(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusNotFound, http.StatusInternalServerError} {
+		p, _ := podBesidePeer(t, status, hostsBelow(".etcd")...)
+		run := p.restart(t, noSource)
+		run.ok()
+		assert.NotEqual(t, waitForM3, run.last().For)
+	}
+}
+
+// After a join, the directory contains a member's data as it does at a restart.
+func TestPodThatWroteItsDataDoesNotAwaitVoters(t *testing.T) {
+	t.Parallel()
+	p := podWithVolume(t, "m1", hostsBelow(".etcd")...)
+	for _, wroteSeed := range []bool{false, true} {
+		a := newAgent(p.config(t, func(c *Config) { c.RestartCheck = decision.CheckOff }))
+		require.NoError(t, a.inspectIfChanged())
+		a.restart.mustAwaitVoters, a.wroteSeed = true, wroteSeed
+		assert.Equal(t, !wroteSeed, a.input(false /* timedOut */).Restart.MustAwaitVoters)
 	}
 }
 

@@ -59,6 +59,10 @@ func TestVoterProbe(t *testing.T) {
 			want: Reach{HasQuorum: true, Unreached: []string{"c"}}, took: voterAnswerTime,
 		},
 		{
+			name: "a dead learner", stored: "abcD", listed: "abcD", answering: map[string]string{"b": "b", "c": "c"},
+			want: Reach{HasQuorum: true},
+		},
+		{
 			name: "a removed member", stored: "abcd", listed: "abc", answering: map[string]string{"b": "b", "c": "c"},
 			want: Reach{HasQuorum: true},
 		},
