@@ -72,6 +72,20 @@ func TestDiscoveredNameIsLookedUpFirst(t *testing.T) {
 	}
 }
 
+func TestLoadedCheckerLooksUpDiscoveredNameFirst(t *testing.T) {
+	checker, err := Config{IsLikelyAt: func(host, _ string) bool { return host == "2" }}.Load()
+	require.NoError(t, err)
+	hosts := &numberedHosts{delay: 100 * time.Millisecond}
+	checker.sourceChecker.resolver = hosts
+
+	synctest.Test(t, func(t *testing.T) {
+		_, err = checker.sourceChecker.check(t.Context(), &x509.Certificate{DNSNames: []string{"1", "2"}}, "192.0.2.2:4711")
+	})
+
+	require.NoError(t, err)
+	assert.Equal(t, []string{"2"}, hosts.asked)
+}
+
 func TestManySlowNamesFitIntoOneRequest(t *testing.T) {
 	hosts := &numberedHosts{delay: 400 * time.Millisecond}
 	finding, err := hosts.check(t, "192.0.2.9", 2*inTurnTime)
