@@ -52,6 +52,15 @@ func TestExampleManifestRequiresCertificates(t *testing.T) {
 	})
 }
 
+// A delay or the default period of ten seconds would keep a serving member out of the Service.
+func TestExampleManifestProbesReadinessAtOnce(t *testing.T) {
+	t.Parallel()
+	expect(t, podSpec(manifestObject(t, "example.yaml", "StatefulSet")), map[string]string{
+		"containers/etcd/readinessProbe/initialDelaySeconds": "null",
+		"containers/etcd/readinessProbe/periodSeconds":       "2",
+	})
+}
+
 // The CronJob reaches the example's members by names that their certificate has, and mounts their Secret.
 func TestOwnCronJobFitsTheExample(t *testing.T) {
 	t.Parallel()

@@ -183,9 +183,12 @@ func TestNoComponentTurnsTLSOff(t *testing.T) {
 				require.NoError(t, os.Symlink(target, filepath.Join(dir, link)))
 			}
 			require.NoError(t, os.Mkdir(filepath.Join(dir, "own"), 0o700))
-			require.NoError(t, os.WriteFile(filepath.Join(dir, "own/kustomization.yaml"), []byte(text), 0o600))
-			_, err := run(tool(t, "kustomize"), "build", filepath.Join(dir, "own"))
-			assert.ErrorContains(t, err, "would turn TLS off")
+			for _, base := range []string{"overlays/secret", "overlays/named"} { // a StatefulSet, and Deployments
+				own := strings.Replace(text, "overlays/secret", base, 1)
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "own/kustomization.yaml"), []byte(own), 0o600))
+				_, err := run(tool(t, "kustomize"), "build", filepath.Join(dir, "own"))
+				assert.ErrorContains(t, err, "would turn TLS off", base)
+			}
 		})
 	}
 }
