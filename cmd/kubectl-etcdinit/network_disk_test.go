@@ -92,6 +92,20 @@ func TestDiskIsNotCalledLostWhileAttachedToDeadNode(t *testing.T) {
 	})
 }
 
+// The attachment fails either before replace would add its container to the pod, or while that container waits.
+func TestReplaceWaitsForNoContainerBesideLostDisk(t *testing.T) {
+	t.Parallel()
+	for detachDelay, containers := range map[time.Duration]int{0: 0, 45 * time.Second: 1} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.loseDisks(detachDelay, "etcd-2")
+			began := time.Now()
+			assert.Regexp(t, `could not be read.*the disk does not exist`, w.fails("replace etcd-2", "no"))
+			assert.Less(t, time.Since(began), 30*time.Second, "by the simulated clock")
+			w.Locked(func() { assert.Len(t, w.Pods["etcd-2"].Spec.EphemeralContainers, containers) })
+		})
+	}
+}
+
 // The user obeys each hint as soon as it appears.
 func TestTwoLostNetworkDisks(t *testing.T) {
 	t.Parallel()
