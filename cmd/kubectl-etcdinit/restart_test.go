@@ -62,6 +62,29 @@ func TestCancelWaitsForPodThatAwaitsConnection(t *testing.T) {
 	})
 }
 
+func TestUnneededRecoveryWaitsForPodThatAwaitsItsRecord(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
+		w.fails("recover --yes")
+		w.Change(func() { w.Volumes["etcd-1"].HasNoNode, w.Volumes["etcd-2"].HasNoNode = false, false })
+		w.reboot("etcd-0", "this pod's DNS record")
+		assert.Contains(t, w.run("recover --yes").text, "waiting for etcd-0: etcdinit: waiting: this pod's DNS record")
+	})
+}
+
+// The pods that cancel restarts may wait in etcdinit before a DNS cache delays the members' answer.
+func TestCancelAsksTheMembersAfterThePodsOwnWaits(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.killOnEvent(restoreOldSnapshot, "create etcd-2")
+		w.loseNodes("etcd-2")
+		w.killOnEvent("cancel", "template: ")
+		w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(80 * time.Second) })
+		assert.Contains(t, w.succeeds("cancel"), dataRemains)
+	})
+}
+
 func TestRecoverBeforeTheFirstProbe(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
@@ -100,8 +123,10 @@ func TestLastRolloutOutlastsTheDNSCache(t *testing.T) {
 func TestRestoreAsksTheMembersAgainAfterRestart(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
+		const running = "c7" // Without an answer, restore would take the ID of the newest snapshot's cluster.
+		w.Locked(func() { w.SeedAll(volume{Cluster: running, Revision: clusterRevision}) })
 		w.restartAll()
 		w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(25 * time.Second) })
-		require.Contains(t, w.succeeds(restoreOldSnapshot), "stop cluster "+oldCluster)
+		require.Contains(t, w.succeeds(restoreOldSnapshot), "stop cluster "+running)
 	})
 }

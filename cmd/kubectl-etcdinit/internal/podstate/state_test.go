@@ -156,6 +156,23 @@ func TestStartupProbeDelaysReadiness(t *testing.T) {
 	assert.Equal(t, 30*time.Second, readinessDelay(&core.Pod{Spec: core.PodSpec{Containers: []core.Container{etcd}}}))
 }
 
+// With exec, etcdinit waits for the pod's DNS record in etcd's own container.
+func TestAwaitsProbeAllowsForTheWaitOfExec(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		running := core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: meta.Now()}}
+		p := &core.Pod{
+			UID:    "1",
+			Spec:   core.PodSpec{Containers: []core.Container{{Name: "etcd", Command: []string{"etcdinit", "exec", "--", "etcd"}}}},
+			Status: core.PodStatus{ContainerStatuses: []core.ContainerStatus{{Name: "etcd", State: running}}},
+		}
+		time.Sleep(ProbeTime)
+		assert.True(t, AwaitsProbe(p))
+		time.Sleep(recordWait)
+		assert.False(t, AwaitsProbe(p))
+	})
+}
+
 func TestLacksSandboxWithoutTheCondition(t *testing.T) {
 	t.Parallel()
 	p := &core.Pod{Status: core.PodStatus{Phase: core.PodPending}}
