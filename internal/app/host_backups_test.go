@@ -196,6 +196,22 @@ func TestFailedComparisonShowsItsCause(t *testing.T) {
 	assert.Contains(t, fmt.Sprint(logs.All()), "SlowDown")
 }
 
+// The packaged location would hide that etcdinit.env may name another one.
+func TestUnreadableEnvFileFailsTheComparison(t *testing.T) {
+	t.Parallel()
+	etc := t.TempDir()
+	path := filepath.Join(etc, settings.EnvFile)
+	require.NoError(t, os.Symlink(path, path))
+	resolved, err := settings.Resolve(t.Context(), settings.Input{Dir: etc})
+	require.NoError(t, err)
+	core, logs := observer.New(zap.WarnLevel)
+	a := &app{settings: resolved, log: zap.New(core), progress: progress.NewLog(zap.NewNop())}
+
+	require.NoError(t, a.refuseBehindSnapshot(t.Context(), "abcdef", 1))
+
+	assert.Contains(t, fmt.Sprint(logs.All()), "cannot compare the data with the snapshots: cannot read "+path)
+}
+
 func TestBehindSnapshotNamesThePlatformsRunbook(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

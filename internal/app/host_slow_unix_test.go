@@ -101,3 +101,15 @@ func TestUnreadableEnvFileStartsNoEmptyCluster(t *testing.T) {
 
 	assert.NoDirExists(t, filepath.Join(h.data, "member"))
 }
+
+func TestVerifyShowsUnreadableEnvFile(t *testing.T) {
+	if ownprocess.Delegate(t) {
+		return
+	}
+	h := newBackupHost(t)
+	h.start(nil, exit.Done, "seeded")
+	path := filepath.Join(h.etc, settings.EnvFile)
+	require.NoError(t, os.Symlink(path, path))
+
+	runWith(t, h.etc, nil, exit.Done, "cannot read "+path, "verify", "--config-file="+filepath.Join(h.etc, "etcd.yaml"), h.source())
+}
