@@ -60,6 +60,20 @@ func TestSkippedSANFollowsTheRelease(t *testing.T) {
 	}
 }
 
+// etcd exits on a flag that it lacks, so a flag on its own command line cannot be ignored.
+func TestSkippedSANFlagNeedsNoVersion(t *testing.T) {
+	for _, configOut := range []bool{false, true} {
+		c, _, err := load(t, "", []Flag{{skipSANFlag, "true"}}, "ETCD_DATA_DIR=/data")
+		require.NoError(t, err)
+
+		warnings, err := c.CheckVersion("" /* version */, Launch{ConfigOut: configOut})
+
+		require.NoError(t, err)
+		assert.True(t, c.PeerTLS.SkipClientSAN)
+		assert.Equal(t, configOut, len(warnings) > 0, warnings)
+	}
+}
+
 func TestSkippedSANWorksInTheResolvedFileOfAnOldRelease(t *testing.T) {
 	const version = "3.5.35"
 	c, _, err := load(t, "", []Flag{{skipSANFlag, "true"}}, "ETCD_DATA_DIR=/data")
