@@ -82,6 +82,18 @@ func TestBootstrapAwaitsALateBackupVolume(t *testing.T) {
 	wantBootstrapped(t, n)
 }
 
+// A volume that is mounted after the listing hides the listed files.
+func TestSearchIsRetriedAfterAListedFileHasChanged(t *testing.T) {
+	var search backupsSearch
+	changed := &exit.Error{Status: exit.Write, Reason: exit.ReasonBackupChanged}
+
+	search.record(searchResult{err: changed}, 0 /* now */, true /* mayRetry */)
+	assert.False(t, search.gaveUp)
+
+	search.record(searchResult{err: changed}, backupsRetryTime, true /* mayRetry */)
+	assert.True(t, search.gaveUp)
+}
+
 // The run has no timeout, and its peers have given up before it.
 func TestLastingBackupOutageEndsTheRun(t *testing.T) {
 	t.Parallel()
