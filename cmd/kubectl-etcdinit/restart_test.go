@@ -69,7 +69,7 @@ func TestUnneededRecoveryWaitsForPodThatAwaitsItsRecord(t *testing.T) {
 		w.fails("recover --yes")
 		w.Change(func() { w.Volumes["etcd-1"].HasNoNode, w.Volumes["etcd-2"].HasNoNode = false, false })
 		w.reboot("etcd-0", "this pod's DNS record")
-		assert.Contains(t, w.run("recover --yes").text, "waiting for etcd-0: etcdinit: waiting: this pod's DNS record")
+		assert.Contains(t, w.succeeds("recover --yes"), "waiting for etcd-0: etcdinit: waiting: this pod's DNS record")
 	})
 }
 
