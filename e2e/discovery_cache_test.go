@@ -100,7 +100,7 @@ func TestLateRecordsBehindACache(t *testing.T) {
 	assert.Equal(t, "value", spare.Get("key"))
 }
 
-// TestPodDelaysItsFirstQuery has a Service whose own name never lists a pod, so the delay runs out.
+// TestPodDelaysItsFirstQuery has a name server that never lists the pod to a poll, so the delay runs out.
 func TestPodDelaysItsFirstQuery(t *testing.T) {
 	t.Parallel()
 	const service = "etcd.prod.svc.cluster.local"
@@ -109,7 +109,8 @@ func TestPodDelaysItsFirstQuery(t *testing.T) {
 	pod := c.hosts[0]
 	zone := lab.NewZone(service, 30*time.Second).SRV("_etcd-server", 2380, pod).Addrs(pod)
 	pod.MustRun("sh", "-c", `echo "$0" >/etc/hosts`, fmt.Sprint(pod.Addr4(), " ", zone.FQDN(pod), " ", pod.Name))
-	isPoll := func(q lab.Query) bool { return q.Name == service+"." }
+	const firstPrivateType = 65280
+	isPoll := func(q lab.Query) bool { return q.Name == service+"." || q.Type >= firstPrivateType }
 	script := c.Script(c.dns, func(q lab.Query) *dns.Msg {
 		if isPoll(q) {
 			return new(dns.Msg).SetRcode(q.Msg, dns.RcodeNameError)
