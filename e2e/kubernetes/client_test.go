@@ -202,12 +202,21 @@ func (c *client) during(t *testing.T, what string, change func()) worst {
 		last = time.Now()
 	})
 	var voters atomic.Pointer[[]member]
+	// The API can show a new pod as unready for a moment after its probe has passed and the rollout has stopped
+	// the next one. Each pod therefore counts as ready for that long.
+	const statusLag = 2 * time.Second
+	lastReady := map[string]time.Time{}
 	repeat(250*time.Millisecond, func() {
 		all, err := api.pods(ctx, c.ns)
 		if err != nil {
 			return
 		}
-		ready := slices.DeleteFunc(all, func(p pod) bool { return !p.ready() })
+		for _, p := range all {
+			if p.ready() {
+				lastReady[p.Metadata.Name] = time.Now()
+			}
+		}
+		ready := slices.DeleteFunc(all, func(p pod) bool { return time.Since(lastReady[p.Metadata.Name]) > statusLag })
 		seen.ready = min(seen.ready, len(ready))
 		if known := voters.Load(); known != nil && seen.noQuorum == "" {
 			seen.noQuorum = missingQuorum(*known, ready)
