@@ -260,7 +260,7 @@ func missingQuorum(voters []member, ready []pod) string {
 	return fmt.Sprintf("at %s, only %v of %d voters were ready", time.Now().Format(time.TimeOnly), running, len(voters))
 }
 
-// keptQuorum fails unless a majority of the voters had ready pods at all times.
+// keptQuorum fails unless a majority of the voters had ready pods, apart from a lag in their status.
 func (w worst) keptQuorum(t *testing.T) {
 	t.Helper()
 	if w.noQuorum != "" {
