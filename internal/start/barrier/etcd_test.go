@@ -1,0 +1,44 @@
+package barrier
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestFailedQuorumQuestionIsRepeatedOnce(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		statuses []int // one for each request that is expected
+		want     bool
+	}{
+		"a quorum":           {[]int{http.StatusOK}, true},
+		"an election ends":   {[]int{http.StatusInternalServerError, http.StatusOK}, true},
+		"an etcd that stops": {[]int{http.StatusInternalServerError, http.StatusInternalServerError}, false},
+		"etcd 3.4":           {[]int{http.StatusNotFound}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var requests atomic.Int32
+			mux := http.NewServeMux()
+			mux.HandleFunc("/members", func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("X-Etcd-Cluster-Id", "c1")
+				respond(w, "[]")
+			})
+			mux.HandleFunc("/downgrade/enabled", func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(tt.statuses[min(int(requests.Add(1)), len(tt.statuses))-1])
+			})
+			server := httptest.NewServer(mux)
+			defer server.Close()
+			ask, err := Prober{}.AskEtcdFunc()
+			require.NoError(t, err)
+
+			assert.Equal(t, tt.want, ask(t.Context(), []string{server.URL}, Question{Quorum: true}).HasQuorum)
+			assert.EqualValues(t, len(tt.statuses), requests.Load())
+		})
+	}
+}
