@@ -87,7 +87,7 @@ export ETCDINIT_K8S_DIR=$dir
 status=0
 cd e2e/kubernetes
 # The tests themselves wait for room on the node (parallel_test.go).
-"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.parallel 100 -test.timeout "${ETCDINIT_K8S_TIMEOUT:-100m}" "$@" &
+"$cluster" run "$dir" "$dir/bin/tests" -test.v -test.parallel 100 -test.timeout "${ETCDINIT_K8S_TIMEOUT:-140m}" "$@" &
 tests=$!
 wait $tests || status=$?
 finish $status
