@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 // document is the complete file.
@@ -87,22 +87,22 @@ func wanted(goType string) string {
 const peerShape = "a peer with host and port, or with peerURLs"
 
 var (
-	wrongType = regexp.MustCompile(`(?s)^cannot construct .* into (\S+)$`)
-	wrongKey  = regexp.MustCompile(`(?s)^field (.*) (not found|already set) in type (\S+)$`)
+	wrongType = regexp.MustCompile(`(?s)^(line \d+): cannot unmarshal .* into (\S+)$`)
+	wrongKey  = regexp.MustCompile(`(?s)^(line \d+): field (.*) (not found|already set) in type (\S+)$`)
 )
 
 // withoutGoTypes rewords a message of the YAML decoder.
 func withoutGoTypes(msg string) string {
 	if m := wrongType.FindStringSubmatch(msg); m != nil {
-		return "want " + wanted(m[1])
+		return m[1] + ": want " + wanted(m[2])
 	}
 	switch m := wrongKey.FindStringSubmatch(msg); {
 	case m == nil:
 		return msg
-	case m[2] == "already set":
-		return repeatedKey(m[1])
+	case m[3] == "already set":
+		return m[1] + ": " + repeatedKey(m[2])
 	default:
-		return unknownKey(m[1], m[3] == "file.document")
+		return m[1] + ": " + unknownKey(m[2], m[4] == "file.document")
 	}
 }
 

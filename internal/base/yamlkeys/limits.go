@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 )
 
 // The limits of a document, with all aliases expanded.
