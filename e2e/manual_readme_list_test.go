@@ -34,6 +34,8 @@ func TestReadmeWithList(t *testing.T) {
 		m.launch(h, initCommand+list+"\n"+etcdCommand)
 	})
 
-	assert.Contains(t, m.await(readme.Block("check")+list), "3 of 3 voters are healthy")
+	members := m.await(readme.Block("check") + list)
+	assert.Contains(t, members, "3 of 3 voters are healthy")
+	assert.Regexp(t, `\netcd-1 +same`, members)
 	m.sh(m.hosts[0], readme.Block("put"))
 }

@@ -118,3 +118,10 @@ func requestedBlocks(t *testing.T, patterns []string) map[string]bool {
 	}
 	return requested
 }
+
+// A reader moves from the README's cluster to systemd. With another list, the members would have other names there.
+func TestOneListOfMembers(t *testing.T) {
+	enterRoot(t)
+	const list = `(static:\?peer=[^']+)'`
+	assert.Equal(t, submatch(t, "docs/install-systemd.md", list), submatch(t, "README.md", list))
+}
