@@ -1,5 +1,5 @@
 // Package ci lets a test declare in which stages of .ci/run it runs. A test without a declaration runs
-// wherever its whole package is tested. CONTRIBUTING.md has the table.
+// wherever its whole package is tested. e2e/README.md has the table.
 //
 // tools/stagetests finds the calls of OnlyIn and AlsoIn in the source. They must be in the test or in
 // a helper in the same package's test files, and must name the stage by its constant.
