@@ -22,8 +22,8 @@ type LimitError struct {
 
 func (e *LimitError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Msg) }
 
-// CheckLimits returns a *LimitError if a document is too large or nested too deeply.
-func CheckLimits(document *yaml.Node) error {
+// checkLimits returns a *LimitError if a document is too large or nested too deeply.
+func checkLimits(document *yaml.Node) error {
 	for _, top := range document.Content {
 		if err := new(expansion).add(top, 0, 0); err != nil {
 			return err
