@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # ignition.sh: Butane translates the Ignition example, Ignition applies it to three roots, and they boot as one cluster.
+# The cluster then gets authentication and backups, and one machine is rebuilt.
 #
 # The roots are Debian's. Two have a user etcd outside /etc/passwd, as Fedora CoreOS and Flatcar do.
 # Ignition reads its configuration from a file, and runs in the lab's network.
@@ -22,29 +23,41 @@ machines=("$coreos" "$flatcar" "$without_user")
 downloads=http://192.0.2.53:8000
 vendor_uid=732 # libnss-extrausers ignores IDs below 500.
 
-# serve_downloads: the reader's web server with the two programs.
+# serve_downloads: the reader's web server with the three programs.
 serve_downloads() {
 	mkdir "$dir/www"
 	tools/compile -o "$dir/www/etcdinit" ./cmd/etcdinit
-	cp "$tools/etcd-3.7/etcd" "$dir/www/"
+	cp "$tools"/etcd-3.7/{etcd,etcdctl} "$dir/www/"
 	ip netns exec "$lab-53" python3 -m http.server --bind 192.0.2.53 --directory "$dir/www" 8000 >"$dir/www.log" 2>&1 &
 	servers+=($!)
 	until_ok 60 "the web server" ip netns exec "$lab-$coreos" curl --noproxy '*' -fsSI $downloads/etcd
 }
 
-# example: the example, with that server and its checksums. The shared volume stands in for the secret store.
+# example [FILE]: the example, with that server and its checksums. It also fetches FILE. The shared volume stands in for
+# the secret store.
 example() {
 	local name sum edits=()
-	for name in etcdinit etcd; do
+	for name in etcdinit etcd etcdctl; do
 		sum=$(sha256sum <"$dir/www/$name" | cut -d ' ' -f 1)
 		edits+=(-e "\|/$name\"|s/…/$sum/")
 	done
 	sed "${edits[@]}" -e "s|https://downloads.example.org|$downloads|" \
-		-e 's|fetch-secrets .*# EDIT|cp /var/backups/etcd/* .|' deploy/systemd/provisioning/butane.yaml
+		-e "s|fetch-secrets \(.*\) # EDIT|env -C /var/backups/etcd cp \1 ${1-} \"\$work\"|" deploy/systemd/provisioning/butane.yaml
 }
 
 # for_flatcar: make the changes that the example's comment asks for.
 for_flatcar() { sed 's|/usr/local/bin|/opt/bin|g; s/^variant: .*/variant: flatcar/; s/^version: .*/version: 1.1.0/'; }
+
+# for_production: make the changes that "On many machines" and "Images and instance groups" ask for. The replacement's
+# delay is shorter.
+for_production() {
+	local settings='SNAPSHOT_LOCATION=/var/backups/etcd/snapshots\\nETCDINIT_IF_RUNNING=replace\\nETCDINIT_REPLACE_AFTER=5s'
+	sed -e '/name: etcdinit-snapshot.timer/s/enabled: false/enabled: true/' \
+		-e "/^  files:/a\\  - {path: /etc/etcd/etcdinit.env, mode: 0644, contents: {inline: \"$settings\"}}"
+}
+
+# in_shell N COMMANDS: run commands with the PATH of a login shell.
+in_shell() { sh_on "$1" "PATH=/usr/local/bin:/opt/bin:\$PATH; cd /root; $2"; }
 
 # add_vendor_user N: a user etcd that only NSS knows.
 add_vendor_user() {
@@ -130,4 +143,40 @@ for n in "${machines[@]}"; do closed_to_strangers "$n" "$dir/shared"; done
 rm "$dir"/shared/*
 on $coreos systemctl restart etcd || fail "a restart needs the secret store"
 every test -s /var/lib/etcdinit/etcdinit.prom || fail "a machine has no metrics"
-echo "ci: the Ignition example has booted a cluster, on systems with and without their own user etcd"
+step "the example has booted a cluster, on systems with and without their own user etcd"
+
+manual=docs/install-systemd.md
+env -C "$dir" bash -ec "$(block $manual root-password)"
+for n in "${machines[@]}"; do
+	cp "$dir/etcd-secrets/root-password" "$dir/$n/tree/root/"
+	in_shell "$n" "$(block $manual password)"
+done
+in_shell $coreos "$(block $manual auth)"
+in_shell $flatcar "$(block $manual etcdctl); etcdctl put /greeting hello"
+every sh -ec 'for timer in snapshot defrag; do test "$(systemctl is-active etcdinit-$timer.timer)" = inactive; done' ||
+	fail "a timer runs before the reader has enabled it"
+# The vendor's user has the same UID on these two machines, so they can share a location.
+for n in $coreos $flatcar; do
+	in_shell "$n" "$(block docs/backup.md location)"
+	in_shell "$n" "$(block $manual backups)"
+	saw 'digest    right'
+	in_shell "$n" 'systemctl start etcdinit-defrag || { journalctl -u etcdinit-defrag -n 30; false; }'
+done
+step "etcdctl, authentication, snapshots and defragmentation work as the manual says"
+
+power_off $coreos
+umount "$dir/$coreos/tree"
+rm -r "${dir:?}/$coreos"
+machine $coreos
+add_vendor_user $coreos
+cp "$dir"/etcd-secrets/{ca.crt,tls.crt,tls.key,jwt.key,root-password} "$dir/shared/"
+example root-password | for_production | ignite $coreos || ignition_fail "fails with the changes for production"
+boot $coreos
+until_ok 180 "the rebuilt machine as a voter" \
+	on $coreos sh -c '/usr/local/bin/etcdinit members || { journalctl -u etcd -n 30; false; }'
+saw '3 of 3 voters are healthy'
+[ "$(on $coreos stat -c %U:%G:%a /etc/etcd/root-password)" = root:etcd:640 ] || fail "root's password has another owner or mode"
+in_shell $coreos "$(block $manual etcdctl); etcdctl get /greeting; systemctl is-active etcdinit-snapshot.timer"
+saw hello
+save_by_service $coreos
+echo "ci: the Ignition example has booted a cluster, saved a snapshot, and rebuilt a machine of a cluster with authentication"

@@ -150,20 +150,45 @@ playbook_rolling_change() {
 	step "Ansible: a change waits for a healthy cluster, restarts one member at a time, and keeps the key"
 }
 
+# enable_authentication: take the manual's steps, and put root's password where the examples find it.
+enable_authentication() {
+	desk "$(block "$manual" root-password)"
+	cp "$secrets/root-password" "$workstation_clone/etcd-secrets/"
+	distribute root-password
+	sh_every "$(block "$manual" password)"
+	must "${machines[0]}" auth
+}
+
+# rebuild N: leave a machine without etcd's data, settings and secrets. Only the delay of its replacement is set.
+rebuild() {
+	sh_on "$1" "systemctl disable --now etcd; rm -r /var/lib/etcd/default /etc/etcd/*; echo ETCDINIT_REPLACE_AFTER=5s >$settings"
+}
+
+playbook_rebuild() {
+	enable_authentication
+	rebuild 83
+	play_passes --diff -e if_running=replace
+	! grep -qFf "$secrets/root-password" "$dir/play" || fail "the playbook prints root's password"
+	[ "$(on 83 stat -c %U:%G:%a /etc/etcd/root-password)" = root:etcd:640 ] || fail "root's password has another owner or mode"
+	step "Ansible: a rebuilt machine joins a cluster with authentication"
+}
+
 with_playbook() {
 	unprovisioned_machines 81 82 83
 	printf '[etcd]\n192.0.2.[81:83]\n' >"$workstation_clone/inventory"
 	playbook_refusals
 	playbook_bootstrap
 	playbook_rolling_change
+	playbook_rebuild
 	shut_down
 }
 
-# user_data_script: the script that cloud-init makes of runcmd, with the lab's domain, downloads and secret store.
+# user_data_script [FILE]: the script that cloud-init makes of runcmd, with the lab's domain, downloads and secret store.
+# It also fetches FILE.
 user_data_script() {
 	on $workstation python3 -c 'import sys; from cloudinit import util; print(util.shellify(util.load_yaml(sys.stdin.read())["runcmd"]))' <$examples/cloud-init.yaml |
 		sed "s/^DOMAIN=.*/DOMAIN=$provisioned_domain/; s|https://downloads.example.org|$downloads|; s|https://github.com/[^ ]*-linux-|$downloads/etcd-linux-|" |
-		sed "s|^fetch-secrets .*|curl -sS$(printf " -O $downloads/etcd-secrets/%s" ca.crt tls.crt tls.key jwt.key)|"
+		sed "s|^fetch-secrets .*|curl -sS$(printf " -O $downloads/etcd-secrets/%s" ca.crt tls.crt tls.key jwt.key "$@")|"
 }
 
 # adds_only_the_size N COMMANDS: they add the size to a file without a final newline, and keep an existing size.
@@ -209,12 +234,18 @@ with_user_data() {
 	ignition_size 86
 	healthy user-data
 
+	enable_authentication
+	rebuild 85
+	sh_on 85 "echo ETCDINIT_IF_RUNNING=replace >>$settings"
+	sh_on 85 "$(user_data_script root-password)"
+	until_ok 180 "the rebuilt machine as a voter" on 85 etcdinit members
+
 	sh_on 84 'etcdinit members remove etcd-3'
 	on 84 etcdinit members >"$dir/last" 2>&1 || status=$?
 	[ $status = 34 ] || { cat "$dir/last" >&2; fail "members exits with $status although a member is missing"; }
 	every test ! -e /var/log/cloud-init.log || fail "cloud-init's services have run"
 	shut_down
-	step "cloud-init: the user data is valid, boots a cluster, and keeps existing settings"
+	step "cloud-init: the user data is valid, boots a cluster, keeps existing settings, and rebuilds a machine"
 }
 
 provisioning() {
