@@ -43,6 +43,14 @@ func TestOwnBackupsPreventAnEmptyStart(t *testing.T) {
 	assert.Equal(t, "manual://", at(podSpec(running), "containers/etcd/"+variable+"value"))
 }
 
+func TestOwnStatefulSetPausesARollout(t *testing.T) {
+	t.Parallel()
+	guide := parse(t, pagetest.Read(t, "../docs/add-to-statefulset.md").Block("init-container")).(object)
+	for _, set := range []object{guide, manifestObject(t, "example.yaml", "StatefulSet")} {
+		expect(t, set, map[string]string{"spec/minReadySeconds": "10"})
+	}
+}
+
 // The kubectl plugin requires a partition of 0, and rollout status rejects OnDelete. A running StatefulSet keeps its
 // own strategy until it has the startup probe, because a new strategy can start a rollout.
 func TestStatefulSetPagesSetTheUpdateStrategy(t *testing.T) {

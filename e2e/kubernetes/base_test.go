@@ -68,7 +68,7 @@ func TestBase(t *testing.T) {
 	// All pods come back at the same time, with addresses that others had, while DNS still
 	// returns the old ones.
 	step("all pods deleted under a DNS cache", func(t *testing.T) {
-		withDNSCache(t)
+		withDNSCache(t, dnsCacheTime)
 		control(t, "family", "4", "8")
 		t.Cleanup(func() { control(t, "family", "4") })
 		held := map[string]string{}

@@ -40,7 +40,7 @@ const (
 
 	// byAddress follows the name of a row that is also measured without the Service.
 	byAddress = "-by-address"
-	// stall follows the name of a row whose longest stall is reported.
+	// stall follows the name of a row and of the client whose longest stall is reported.
 	stall = "-stall"
 )
 
@@ -48,7 +48,7 @@ const (
 // time targets, and fails only if a step fails or a write is lost. docs/performance.md describes the method.
 func BenchmarkPods(b *testing.B) {
 	defer control(b, "dns", "0")
-	for _, cache := range []string{"0", "30"} {
+	for _, cache := range []string{"0", "5", "30"} {
 		b.Run("cache="+cache, func(b *testing.B) {
 			variants := []podsVariant{stockVariant(b), chartVariant(b), ownVariant(b)}
 			results := podsResults{}
@@ -109,13 +109,14 @@ func ownVariant(b *testing.B) podsVariant {
 	}
 }
 
-// podsRun is one cluster of a variant, with its two writers.
+// podsRun is one cluster of a variant, with its writers.
 type podsRun struct {
 	podsVariant
 
 	b                    *testing.B
 	ns, cache            string
 	viaService, directly writer
+	applications         []*writer // those that have stopped
 	record               func(row string, took time.Duration)
 }
 
@@ -180,16 +181,27 @@ func (r *podsRun) firstWrite(row string, command func()) {
 	r.record(row+byAddress, end.Sub(began))
 }
 
-// replacePods measures the time from a command until all pods are new and ready, and the longest stall meanwhile.
+// replacePods measures the time from a command until all pods are new and ready, and the longest stall of each kind
+// of client meanwhile.
 func (r *podsRun) replacePods(row string, command func()) {
-	before := pods(r.b, r.ns)
+	before := allReady(r.b, r.ns, 3, 5*time.Minute)
+	byName, stopByName := startApplication(r.b, r.viaService.tls, podEndpoints(r.ns))
+	defer stopByName()
+	byService, stopByService := startApplication(r.b, r.viaService.tls, []string{r.serviceEndpoint()})
+	defer stopByService()
+
 	began := r.begin()
 	command()
 	restarted(r.b, r.ns, before)
 	r.record(row, time.Since(began))
-	longest, _ := r.viaService.longestStall(r.b, began)
-	r.record(row+stall, longest)
+	for client, w := range map[string]*writer{"-new-connections": &r.viaService, "-pod-names": byName, "-service": byService} {
+		longest, _ := w.longestStall(r.b, began)
+		r.record(row+client+stall, longest)
+	}
+	r.applications = append(r.applications, byName, byService)
 }
+
+func (r *podsRun) serviceEndpoint() string { return "etcd-client." + r.ns + ".svc.cluster.local:2379" }
 
 // bindVolumes creates four PVCs and waits until they are bound. Each volume keeps its pod off the node until admit.
 func (r *podsRun) bindVolumes() {
@@ -264,11 +276,14 @@ func (results podsResults) measure(b *testing.B, v podsVariant, cache string, sc
 	scenario(r)
 	stop()
 
-	config := clientConfig([]string{"etcd-client." + r.ns + ".svc.cluster.local:2379"})
+	config := clientConfig([]string{r.serviceEndpoint()})
 	config.TLS = r.viaService.tls
 	reader := connectWith(b, r.ns, config)
 	defer reader.Close()
 	reader.written = slices.Concat(r.viaService.keys, r.directly.keys)
+	for _, w := range r.applications {
+		reader.written = append(reader.written, w.keys...)
+	}
 	reader.verify(b)
 }
 
@@ -281,10 +296,10 @@ func (results podsResults) report(b *testing.B) {
 	for _, row := range slices.Sorted(maps.Keys(results)) {
 		runs := results[row]
 		fmt.Fprintf(table, "%s\t%.1f\t%.1f\t%.1f\n", row, runs["stock"], runs["chart"], runs["own"])
-		for _, name := range []string{"chart", "own"} {
+		for name := range runs {
 			if strings.HasSuffix(row, stall) {
 				b.ReportMetric(slices.Max(runs[name]), name+"-"+row+"-s")
-			} else {
+			} else if name != "stock" {
 				b.ReportMetric(median(runs[name])/median(runs["stock"]), name+"-"+row+"-vs-stock")
 			}
 		}

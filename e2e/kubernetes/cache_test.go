@@ -16,7 +16,7 @@ import (
 // TestUnderDNSCache has the tests that need the cluster's DNS cache. Beside the longest, the node has room
 // for one of the others at a time.
 func TestUnderDNSCache(t *testing.T) {
-	withDNSCache(t)
+	withDNSCache(t, dnsCacheTime)
 	ownVolumes(t)
 	var running sync.WaitGroup
 	running.Go(func() { t.Run("own life", testOwnLife) })
@@ -61,9 +61,33 @@ func testRollout(t *testing.T) {
 			config := clientConfig([]string{"https://etcd-client." + ns + ".svc.cluster.local:2379"})
 			config.TLS = createSharedCertificate(t, ns)
 			helm(t, ns, fmt.Sprintf("install etcd deploy/helm %s,members=%d", sharedCertificateValues, members))
-			keepsWriting(t, connectWith(t, ns, config), members, restartAndEvict)
+			keepsWriting(t, connectWith(t, ns, config), members, func(t *testing.T, ns string) {
+				restartAndEvict(t, ns)
+				assert.Contains(t, helm(t, ns, "test etcd"), "Succeeded", "while DNS has the last pod's old address")
+			})
 		})
 	}
+}
+
+// TestRolloutLeavesClientsAMember has a client that lists the pods' names, as Milvus does, behind the DNS cache of EKS
+// and k3s. Without the pause, the last pod stops while gRPC still tries the first pod's old address.
+func TestRolloutLeavesClientsAMember(t *testing.T) {
+	const ns = "kept-connections"
+	withDNSCache(t, 5*time.Second)
+	namespace(t, ns)
+	certificate := createSharedCertificate(t, ns)
+	helm(t, ns, "install etcd deploy/helm "+sharedCertificateValues)
+	before := allReady(t, ns, 3, 4*time.Minute)
+	app, stop := startApplication(t, certificate, podEndpoints(ns))
+	defer stop()
+
+	began := time.Now()
+	must(t, "kubectl -n %s rollout restart statefulset/etcd", ns)
+	restarted(t, ns, before)
+
+	longest, _ := app.longestStall(t, began)
+	t.Logf("the rollout took %.0f s, and the longest stall %.1f s", time.Since(began).Seconds(), longest.Seconds())
+	assert.LessOrEqual(t, longest, 3*time.Second, "the longest stall") // This allows for an election.
 }
 
 // keepsWriting fails if writes stop while replacePods replaces all pods.
@@ -81,7 +105,7 @@ func keepsWriting(t *testing.T, c *client, members int, replacePods func(t *test
 	assert.LessOrEqual(t, seen.stall, maxStall, "the longest stall")
 }
 
-// restartAndEvict replaces all pods twice, without a pause.
+// restartAndEvict replaces all pods twice in a row.
 func restartAndEvict(t *testing.T, ns string) {
 	t.Helper()
 	before := pods(t, ns)

@@ -23,9 +23,7 @@ const (
 	openChart = "deploy/helm --set allowInsecure=true"
 	// dnsCacheTime is how long a new pod may wait for DNS caches to expire, in etcdinit or in a readiness delay.
 	dnsCacheTime = 30 * time.Second
-	// noDelay and noDelayPatch remove the readiness delay of the latest release and of components/exec. They are for
-	// tests without a DNS cache.
-	noDelay      = " --set readinessInitialDelaySeconds=0,minReadySeconds=0"
+	// noDelayPatch removes the readiness delay of components/exec. It is for tests without a DNS cache.
 	noDelayPatch = `patches:
 - target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}
   patch: '[{"op": "add", "path": "/spec/template/spec/containers/0/readinessProbe/initialDelaySeconds", "value": 0}]'
@@ -101,7 +99,7 @@ func untouched(t *testing.T, ns string, before map[string]pod, names ...string) 
 func TestChartUpgrade(t *testing.T) {
 	inParallel(t, 3)
 	const ns = "upgrade"
-	const values = " -f " + releasedChart + "/examples/namespace.yaml" + noDelay
+	const values = " -f " + releasedChart + "/examples/namespace.yaml"
 	namespace(t, ns)
 	helm(t, ns, "install etcd "+earlierChart(t)+values)
 	rolledOut(t, ns)

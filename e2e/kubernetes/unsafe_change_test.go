@@ -62,7 +62,7 @@ func TestChartRejectsForgottenValues(t *testing.T) {
 // TestTLSComponentStopsAtFirstPod adds components/tls to a running cluster, with a DNS cache as in real clusters.
 func TestTLSComponentStopsAtFirstPod(t *testing.T) {
 	const ns = "tls-component"
-	withDNSCache(t)
+	withDNSCache(t, dnsCacheTime)
 	namespace(t, ns)
 	applyBase(t, ns, "")
 	before := allReady(t, ns, 3, 4*time.Minute)

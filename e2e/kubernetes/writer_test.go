@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -25,8 +27,7 @@ const (
 	writeTimeout  = time.Second
 )
 
-// writer writes a key at each of its addresses five times a second. Every write opens a new connection, because a kept
-// one would measure gRPC's backoff.
+// writer writes five times a second, without waiting for earlier writes, and records when etcd acknowledges each.
 type writer struct {
 	tls *tls.Config // nil for a cluster without TLS
 
@@ -35,25 +36,77 @@ type writer struct {
 	acksAt []time.Time // in ascending order
 }
 
-// run writes until ctx ends.
+// run writes at each address until ctx ends. Every write opens a new connection, so that the result shows when the
+// cluster serves, without gRPC's backoff.
 func (w *writer) run(ctx context.Context, addresses func(context.Context) []string) {
 	var writes sync.WaitGroup
 	defer writes.Wait()
 	for sleep.For(ctx, writeInterval) == nil {
 		for _, address := range addresses(ctx) {
-			writes.Go(func() { w.write(ctx, address) })
+			writes.Go(func() { w.connectAndWrite(ctx, address) })
 		}
 	}
 }
 
-func (w *writer) write(ctx context.Context, address string) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
+func (w *writer) connectAndWrite(ctx context.Context, address string) {
 	etcd, err := clientv3.New(w.config(address))
 	if err != nil {
 		return
 	}
 	defer etcd.Close()
+	w.write(ctx, etcd)
+}
+
+// startApplication starts a writer that keeps its connections, with gRPC's default timeouts and backoff, as an
+// application does. It returns once the writer is connected to every endpoint.
+func startApplication(t testing.TB, config *tls.Config, endpoints []string) (w *writer, stop func()) {
+	t.Helper()
+	dialer := net.Dialer{Resolver: clusterResolver()}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+	etcd, err := clientv3.New(clientv3.Config{
+		Endpoints: endpoints, TLS: config, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = etcd.Close() })
+	answered := map[uint64]bool{}
+	eventually(t, 2*time.Minute, "the application is connected", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), writeTimeout)
+		defer cancel()
+		response, err := etcd.Get(ctx, "connected")
+		if err != nil {
+			return err
+		}
+		answered[response.Header.MemberId] = true
+		if len(answered) < len(endpoints) {
+			return fmt.Errorf("%d of %d endpoints have answered", len(answered), len(endpoints))
+		}
+		return nil
+	})
+
+	w = new(writer)
+	ctx, cancel := context.WithCancel(t.Context())
+	var writes sync.WaitGroup
+	writes.Go(func() {
+		for sleep.For(ctx, writeInterval) == nil {
+			writes.Go(func() { w.write(ctx, etcd) })
+		}
+	})
+	return w, func() { cancel(); writes.Wait(); _ = etcd.Close() }
+}
+
+// podEndpoints returns the client endpoints of three pods, by name.
+func podEndpoints(ns string) (endpoints []string) {
+	for i := range 3 {
+		endpoints = append(endpoints, fmt.Sprintf("etcd-%d.etcd.%s.svc.cluster.local:2379", i, ns))
+	}
+	return endpoints
+}
+
+func (w *writer) write(ctx context.Context, etcd *clientv3.Client) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
 	key := "written/" + rand.Text()
 	if _, err := etcd.Put(ctx, key, key); err == nil {
 		w.mu.Lock()

@@ -26,7 +26,7 @@ resources: {{- toYaml $root.Values.etcdinit.resources | nindent 2 }}
 
 {{- /*
 A pod in which etcdinit is a client of the cluster: (dict "root" ROOT "name" NAME "args" LIST).
-With "early", it starts even if its Secrets do not exist yet.
+With "early", it starts even if its Secrets do not exist yet. With "retries", the caller sets the restart policy.
 It connects to the members by name, because the clients' Service has no endpoints without a quorum.
 Only the CronJobs use the service account, which may not exist yet when a hook runs. They always name an account,
 even the default one, so that a rollback replaces the name of an account that it deletes.
@@ -47,7 +47,7 @@ even the default one, so that a rollback replaces the name of an account that it
 {{- range $values.extraVolumes -}}
 {{- if or .secret .configMap .projected }}{{ $_ := set $files .name . }}{{ end -}}
 {{- end -}}
-restartPolicy: Never
+{{- if not .retries }}restartPolicy: Never{{ end }}
 {{ include "etcd.podSettings" $root }}
 {{- if or $backup (eq .name "defrag") }}
 serviceAccountName: {{ include "etcd.serviceAccountName" $root | default "default" | quote }}
