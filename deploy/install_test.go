@@ -94,6 +94,29 @@ func TestChartMembersAreInThePrintedCertificate(t *testing.T) {
 	assert.ErrorContains(t, err, "members")
 }
 
+// Without releaseName, Flux would name the release etcd-etcd.
+func TestFluxReleaseIsInThePrintedCertificate(t *testing.T) {
+	t.Parallel()
+	spec := get(parse(t, pagetest.Read(t, "helm/README.md").Block("flux")), "spec")
+	_, command, _ := strings.Cut(pagetest.Read(t, installPage).Block("certificates"), "\n")
+	dir := strings.TrimPrefix(fmt.Sprint(at(spec, "chart/spec/chart")), "deploy/")
+
+	all, err := templateAsGiven(t, fmt.Sprint(get(spec, "releaseName")), dir,
+		"--namespace", fmt.Sprint(get(spec, "targetNamespace")), "-f", valuesFile(t, get(spec, "values")))
+
+	require.NoError(t, err)
+	requireCertificates(t, all)
+	assert.Contains(t, expandNames(t, command), fmt.Sprint("etcd-0.", config(t, all, "ConfigMap etcd/etcd")["discovery-srv"]))
+	assert.Equal(t, lastWord(pagetest.Read(t, "helm/README.md").Block("production-install")), get(spec, "timeout"))
+}
+
+// The example is merged into the values of a running release, and the hook removes members if their number falls.
+func TestProductionExampleKeepsTheMembers(t *testing.T) {
+	t.Parallel()
+	all := mustTemplate(t, "etcd", "helm", "-f", valuesFile(t, object{"members": 5}), "-f", production, "--set", withEncryption)
+	expect(t, all["StatefulSet etcd/etcd"], map[string]string{"spec/replicas": "5"})
+}
+
 func TestOwnNamesMatchTheirCertificate(t *testing.T) {
 	t.Parallel()
 	page := pagetest.Read(t, installPage)

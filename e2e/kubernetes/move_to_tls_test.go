@@ -59,9 +59,9 @@ func TestMoveToTLS(t *testing.T) {
 	closedIn(t, ns)
 
 	i.writeSecret(t, "new-password", newPassword)
-	i.asRoot(t, readme.code(t, "Change or disable authentication", "etcdctl user passwd"))
-	i.writeSecret(t, "password", newPassword)
-	i.paste(t, "kubectl -n etcd delete secret etcd-root\n"+readme.code(t, "Authentication", "kubectl -n etcd create secret"))
+	i.asRoot(t, readme.block(t, "change-password"))
+	assert.NotEmpty(t, snapshotName(t, zsh.succeeds(t, i.adapt(readme.block(t, "store-password")))))
+	assert.Equal(t, password, must(t, "cat %s/etcd-secrets/password.old*", i.dir))
 	assert.Contains(t, i.asRoot(t, "etcdctl user list"), "root")
 
 	i.paste(t, readme.block(t, "start-over"))
