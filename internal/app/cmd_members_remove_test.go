@@ -16,3 +16,12 @@ func TestHintAfterAClearedAlarm(t *testing.T) {
 	assert.Contains(t, text, "depending on --if-running")
 	assert.NotContains(t, text, "refuses")
 }
+
+func TestHintToSaveFollowsOnlyARepair(t *testing.T) {
+	t.Parallel()
+	const hint = "save a new snapshot"
+	assert.Contains(t, removalText(&removal.Result{Differed: true}, true /* complete */), hint)
+	assert.NotContains(t, removalText(&removal.Result{Differed: true}, false /* complete */), hint)
+	assert.NotContains(t, removalText(&removal.Result{Differed: true, DryRun: true}, true /* complete */), hint)
+	assert.NotContains(t, removalText(&removal.Result{}, true /* complete */), hint)
+}

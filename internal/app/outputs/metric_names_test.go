@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdconf"
+	"github.com/etcdinit/etcdinit/internal/etcd/keyhash"
 	"github.com/etcdinit/etcdinit/internal/ops/backup"
 	"github.com/etcdinit/etcdinit/internal/start/agent"
 	"github.com/etcdinit/etcdinit/internal/start/forecast"
@@ -20,7 +21,7 @@ func TestMetricNames(t *testing.T) {
 	metrics := Metrics{Certificates: func() []etcdconf.Certificate { return []etcdconf.Certificate{{}} }}
 	result := &agent.Result{Spans: []agent.Span{{}}, Forecast: new(forecast.Forecast)}
 	text := string(metrics.encode(&Outcome{Result: result}))
-	text += string(encodeSnapshotMetrics(&backup.Result{Restorable: backup.Yes}))
+	text += string(encodeSnapshotMetrics(&backup.Result{Restorable: backup.Yes, Comparison: keyhash.Comparison{Differ: true}}))
 	require.Equal(t, declaredGauges(t), strings.Count(text, "# TYPE "), "the results in this test must yield every gauge")
 
 	var names []string

@@ -2,6 +2,7 @@ package etcdclient
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -20,6 +21,11 @@ const (
 type Alarm struct {
 	Kind   AlarmKind
 	Member types.ID // the member that etcd blames, which for Corrupt may be an intact one; 0 if none
+}
+
+// HasAlarm reports whether the member knows of an active alarm of this kind.
+func (s Status) HasAlarm(kind AlarmKind) bool {
+	return slices.ContainsFunc(s.Alarms, func(a Alarm) bool { return a.Kind == kind })
 }
 
 // alarmsIn finds the alarms among the errors of a status. etcd sends them in the text format of

@@ -120,3 +120,34 @@ func TestTimeoutDuringComparison(t *testing.T) {
 		})
 	}
 }
+
+// compactingHasher gives a voter another hash at each of its first requests, as a running compaction does while no key exists.
+type compactingHasher struct {
+	hasher
+	left *uint32
+}
+
+func (c compactingHasher) Hash(ctx context.Context, m etcdclient.Member, revision int64) (etcdclient.Hash, error) {
+	h, err := c.hasher.Hash(ctx, m, revision)
+	if m.ID == 2 && *c.left > 0 {
+		h.Hash += *c.left
+		*c.left--
+	}
+	return h, err
+}
+
+func TestRunningCompactionOnlyDelaysAPromotion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := clustertest.New()
+		compacting := compactingHasher{hasher{f}, new(uint32(9))}
+
+		_, err := run(t.Context(), t, f, time.Minute, func(o *Options) {
+			fakeClock()(o)
+			o.Peers = func() (Hasher, error) { return compacting, nil }
+		})
+
+		require.NoError(t, err)
+		assert.True(t, f.Promoted)
+		assert.Zero(t, *compacting.left)
+	})
+}
