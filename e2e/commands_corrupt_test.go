@@ -53,12 +53,8 @@ func TestCorruptMemberIsRepaired(t *testing.T) {
 				assert.Contains(t, removed, "the CORRUPT alarm is cleared")
 				intact.Put("after", "the repair")
 
-				require.Contains(t, removed, "restart etcd on the removed node")
-				procs[i].Wait(time.Minute)
-				corrupt.WantStatus(43, etcdinit, c.initArgs("--report", "report.json")...)
-				for _, command := range c.commandsOf(corrupt) {
-					c.runAsPrinted(corrupt, version, command)
-				}
+				require.Contains(t, removed, "restart its etcd")
+				c.rejoinAsPrinted(corrupt, procs[i], version)
 
 				runMembers(c, intact, 0)
 				for _, h := range c.hosts {
@@ -81,7 +77,7 @@ func TestTwoCorruptMembersAreNotRemoved(t *testing.T) {
 			c.awaitCorruptAlarm()
 
 			report := first.WantStatus(34, etcdinit, "members", "--config-file", "etcd.yaml", "--size", "3").Stdout
-			assert.Contains(t, report, "no majority of the voters has the same hash")
+			assert.Contains(t, report, "no majority of the voters has the same data")
 			assert.NotRegexp(t, printedCommand, report)
 			for _, name := range []string{"m1", "m2", "m3", "already-removed"} {
 				assert.Contains(t, first.WantStatus(34, etcdinit, removeArgs(name)...).Stderr, "no majority")
@@ -117,6 +113,16 @@ func TestCorruptAlarmIsClearedOnceTheMemberIsGone(t *testing.T) {
 			first.Put("after", "the repair")
 			assert.Equal(t, rightValue, first.Get("account"))
 		})
+	}
+}
+
+// rejoinAsPrinted restarts a removed member, and follows the commands of the refusal.
+func (c *cluster) rejoinAsPrinted(h *lab.Host, etcd *lab.Proc, version string) {
+	c.t.Helper()
+	etcd.Wait(time.Minute)
+	h.WantStatus(43, etcdinit, c.initArgs("--report", "report.json")...)
+	for _, command := range c.commandsOf(h) {
+		c.runAsPrinted(h, version, command)
 	}
 }
 

@@ -19,17 +19,21 @@ func TestEtcdServesTheMetricsOfTheAlerts(t *testing.T) {
 	t.Parallel()
 	rules, err := os.ReadFile("../deploy/monitoring/etcdinit.rules.yaml")
 	require.NoError(t, err)
-	names := regexp.MustCompile(`\betcd_\w+`).FindAllString(string(rules), -1)
+	names := regexp.MustCompile(`\betcd_\w+`).FindAllString(regexp.MustCompile(`(?m)^ *#.*`).ReplaceAllString(string(rules), ""), -1)
 	require.NotEmpty(t, names)
 	for _, version := range minors(lab.Versions()...) {
 		t.Run(version, func(t *testing.T) {
 			c := newBarrierCluster(t, shape{size: 1, extra: "listen-metrics-urls: http://127.0.0.1:2381\n"})
 			c.boot(version)
+			c.hosts[0].Put("key", "value")
+			raiseCorruptAlarm(t, c.hosts[0])
+			require.NotZero(t, c.hosts[0].TryEtcdctl("put", "key", "refused").Status)
 			resp, err := c.hosts[0].HTTP(nil).Get("http://127.0.0.1:2381/metrics")
 			require.NoError(t, err)
 			defer resp.Body.Close()
 			page, err := io.ReadAll(resp.Body)
 			require.NoError(t, err)
+			assert.Regexp(t, `(?m)^grpc_server_handled_total\{grpc_code="DataLoss".*grpc_service="etcdserverpb.KV".*\} [1-9]`, string(page))
 			for _, name := range names {
 				// The rules match these metrics with each other, so they must have no labels of their own.
 				sample := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(page)

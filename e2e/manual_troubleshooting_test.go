@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
@@ -30,12 +29,10 @@ func TestTroubleshootingPage(t *testing.T) {
 	revision := strconv.FormatInt(c.SameHash(c.hosts...), 10)
 	compare := strings.ReplaceAll(page.Block("compare"), "REVISION", revision)
 	var hashes []string
-	for _, h := range c.hosts {
-		columns := strings.Split(h.Etcdctl(strings.Fields(compare)[1:]...), ", ")
-		require.Greater(t, len(columns), 1)
-		assert.Regexp(t, `^\d+$`, columns[1])
-		hashes = append(hashes, columns[1])
+	for _, line := range printedHash.FindAllStringSubmatch(c.hosts[0].Etcdctl(strings.Fields(compare)[1:]...), -1) {
+		hashes = append(hashes, line[1])
 	}
+	assert.Len(t, hashes, len(c.hosts))
 	assert.Len(t, slices.Compact(hashes), 1)
 
 	procs[2].Kill()
