@@ -62,12 +62,12 @@ func TestUnusualYAMLThatEtcdReads(t *testing.T) {
 	}
 }
 
-// withTypos returns the text with one to three random insertions, deletions or replacements. It inserts no "}":
-// etcd ignores everything behind a brace that ends a JSON file early, but our parser reads two more tokens.
+// withTypos returns the text with one to three random insertions, deletions or replacements. It inserts no "}"
+// and no lone "!", on which the parsers are known to differ. docs/design/dependencies.md describes both.
 func withTypos(r *rand.Rand, text string) string {
 	typos := []string{
 		"", " ", "\t", "\n", "\r\n", "#", "# note", "\n# note\n", "\n\t\n", ":", ",", "-", "?", "[", "]", "{", `"`, "'", `\'`, `\`,
-		"&", "*", "!", "|", ">", "%", "@", "\n---\n", "\n...\n", "\u00a0", "é",
+		"&", "*", "!!str ", "|", ">", "%", "@", "\n---\n", "\n...\n", "\u00a0", "é",
 	}
 	for range 1 + r.IntN(3) {
 		at := r.IntN(len(text))
