@@ -204,3 +204,54 @@ func TestProceduresWithTheReadinessDelay(t *testing.T) {
 		w.wantHealthy("c3", snapshotRevision)
 	})
 }
+
+// pauseRollout starts a rollout, and returns in the pause that follows the restart of the last pod.
+func (w *world) pauseRollout() {
+	w.Locked(func() {
+		w.Set.Spec.Template.Annotations = map[string]string{"restartedAt": "now"}
+		w.original = *w.Set.Spec.DeepCopy()
+	})
+	time.Sleep(7 * time.Second)
+	require.Equal(w.t, []string{"delete etcd-2", "etcd runs in etcd-2"}, w.EventsLike("delete", "etcd runs"))
+}
+
+func TestReplaceRefusesInThePauseOfRollout(t *testing.T) {
+	t.Parallel()
+	const refusal = "a rollout has yet to restart etcd-1. Nothing was changed\n\nhint: wait for it with kubectl rollout status statefulset/etcd"
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.pauseRollout()
+		assert.Contains(t, w.fails("replace etcd-0 --yes"), refusal)
+		w.wantNoOutage()
+		w.succeeds("replace etcd-0 --yes")
+	})
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		assert.ErrorContains(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: w.pauseRollout}, "replace etcd-0").err, refusal)
+		assert.Empty(t, w.EventsLike("delete PVC"))
+	})
+}
+
+func TestReplaceRepairsPodThatBlocksRollout(t *testing.T) {
+	t.Parallel()
+	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.SetVolumes(map[string]volume{"etcd-2": damagedVolume})
+		w.Change(func() { w.Set.Spec.Template.Annotations = map[string]string{"restartedAt": "now"} })
+		w.succeeds("replace etcd-2 --yes")
+		w.wantNoOutage()
+	})
+}
+
+func TestStatusInThePauseOfRollout(t *testing.T) {
+	t.Parallel()
+	const rollsOut, isRecent = "A rollout has yet to restart", "Wait for 10 seconds (minReadySeconds)"
+	inWorld(t, func(t *testing.T, w *world) {
+		w.pauseRollout()
+		assert.Contains(t, w.succeeds("status"), rollsOut+" etcd-0, etcd-1. To wait for it:\n  kubectl rollout status statefulset/etcd -n db")
+		w.wantNoOutage()
+		w.restartAll()
+		assert.Contains(t, w.succeeds("status"), isRecent)
+		time.Sleep(time.Minute)
+		text := w.succeeds("status")
+		assert.NotContains(t, text, rollsOut)
+		assert.NotContains(t, text, isRecent)
+	})
+}

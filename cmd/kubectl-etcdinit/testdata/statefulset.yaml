@@ -1,7 +1,7 @@
 metadata: {name: etcd, namespace: db, uid: uid-0, generation: 1}
 spec:
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  minReadySeconds: 10
   selector: {matchLabels: {app: etcd}}
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   template:

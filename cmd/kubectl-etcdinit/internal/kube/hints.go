@@ -22,6 +22,11 @@ func (c *Cluster) CommandLine(words ...string) string {
 	return c.Kubectl(line...)
 }
 
+// RolloutCommand returns a command that waits until the StatefulSet's rollout has finished.
+func (c *Cluster) RolloutCommand() string {
+	return c.Kubectl("rollout", "status", "statefulset/"+c.Set.Name)
+}
+
 // Kubectl returns a command of kubectl for the same Kubernetes cluster and namespace.
 func (c *Cluster) Kubectl(words ...string) string {
 	line := []string{"kubectl"}

@@ -12,7 +12,7 @@ import (
 
 // etcdinit logs these waits while it delays a healthy pod. Each ends by itself. A test in the main module reads them from here.
 const (
-	// awaitsConnection is followed by a member's name. The other members then have a quorum.
+	// awaitsConnection is followed by a member's name. The other members then have a quorum, or have not answered yet.
 	awaitsConnection = "a connection to "
 	awaitsOwnRecord  = "this pod's DNS record"
 	awaitsRecords    = "the pods' DNS records"

@@ -156,7 +156,7 @@ func TestStartupProbeDelaysReadiness(t *testing.T) {
 	assert.Equal(t, 30*time.Second, readinessDelay(&core.Pod{Spec: core.PodSpec{Containers: []core.Container{etcd}}}))
 }
 
-// With exec, etcdinit waits for the pod's DNS record in etcd's own container.
+// With exec, etcdinit waits for the pod's DNS record, and then for a member's answer, in etcd's own container.
 func TestAwaitsProbeAllowsForTheWaitOfExec(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -166,9 +166,9 @@ func TestAwaitsProbeAllowsForTheWaitOfExec(t *testing.T) {
 			Spec:   core.PodSpec{Containers: []core.Container{{Name: "etcd", Command: []string{"etcdinit", "exec", "--", "etcd"}}}},
 			Status: core.PodStatus{ContainerStatuses: []core.ContainerStatus{{Name: "etcd", State: running}}},
 		}
-		time.Sleep(ProbeTime)
+		time.Sleep(recordWait + answerWait + ProbeTime - time.Second)
 		assert.True(t, AwaitsProbe(p))
-		time.Sleep(recordWait)
+		time.Sleep(time.Second)
 		assert.False(t, AwaitsProbe(p))
 	})
 }

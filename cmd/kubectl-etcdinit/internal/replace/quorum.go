@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	core "k8s.io/api/core/v1"
@@ -68,6 +69,17 @@ func (c *command) withoutQuorumError(ctx context.Context, pod string, cause erro
 	return console.WithHints(text, hints...)
 }
 
+// checkNoRollout fails during the pause of a rollout, which could stop the next member while the pod has no data.
+// A pod that is already down may be what blocks the rollout, and its replacement stops no member.
+func (c *command) checkNoRollout(pod string) error {
+	others := lists.Filter(podstate.Outdated(c.cluster.Set, c.cluster.Pods), func(name string) bool { return name != pod })
+	if len(others) == 0 || !c.cluster.AllPodsReady() {
+		return nil
+	}
+	return console.WithHints("a rollout has yet to restart "+strings.Join(others, ", ")+". Nothing was changed",
+		"wait for it with "+c.cluster.RolloutCommand()+", and run the command again")
+}
+
 // deleteWithQuorum deletes the pod's PVCs and the pod, if the other members still have a quorum.
 func (c *command) deleteWithQuorum(ctx context.Context, d output.Disk, plan replacement) error {
 	markKey := podstate.MarkPrefix + rand.String(5)
@@ -98,7 +110,7 @@ func (c *command) checkBeforeDeletion(ctx context.Context, pod, markKey string) 
 	if err := c.cluster.Refresh(ctx); err != nil {
 		return err
 	}
-	return checkQuorumRemains(c.cluster.Pod(pod), markKey, c.cluster.Pods, report, time.Now())
+	return cmp.Or(c.checkNoRollout(pod), checkQuorumRemains(c.cluster.Pod(pod), markKey, c.cluster.Pods, report, time.Now()))
 }
 
 // confirmDespiteOtherDeletion asks again if another pod's volume is gone at its next restart, as after an interrupted replace.

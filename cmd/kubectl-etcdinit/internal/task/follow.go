@@ -3,7 +3,6 @@ package task
 import (
 	"context"
 
-	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -101,7 +100,7 @@ func (r *Runner) advance(ctx context.Context, s Stage, stale, done map[types.UID
 			continue
 		}
 		unfinished = append(unfinished, p)
-		if !hasTask || !r.hasCurrentTemplate(p) {
+		if !hasTask || !podstate.HasCurrentTemplate(r.cluster.Set, p) {
 			if err := r.cluster.DeletePod(ctx, p); err != nil {
 				return nil, err
 			}
@@ -109,8 +108,4 @@ func (r *Runner) advance(ctx context.Context, s Stage, stale, done map[types.UID
 		}
 	}
 	return unfinished, nil
-}
-
-func (r *Runner) hasCurrentTemplate(p *core.Pod) bool {
-	return p.Labels[apps.StatefulSetRevisionLabel] == r.cluster.Set.Status.UpdateRevision
 }
