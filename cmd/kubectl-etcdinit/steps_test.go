@@ -35,7 +35,8 @@ func TestEachStepIsReported(t *testing.T) {
 		want  []string
 	}{
 		"replace": {setUp: keepHealthy, line: "replace --yes etcd-1", want: []string{
-			"is intact.\n\nDeleting the PVC data-etcd-1.\nRestarting etcd-1.", "Adding etcd-1 to the cluster as a learner.", "is a voting member.",
+			"etcd is running on it.\n\nDeleting the PVC data-etcd-1.\nRestarting etcd-1.",
+			"Adding etcd-1 to the cluster as a learner.", "is a voting member.",
 		}},
 		"restore": {setUp: keepHealthy, line: restoreOldSnapshot, want: []string{
 			"Stop all clients first.\n\nSaving the current data.\nChecking the snapshot in etcd-2", "Restarting etcd-0.",

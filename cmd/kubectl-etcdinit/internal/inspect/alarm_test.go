@@ -23,7 +23,8 @@ func TestSuspectsNeedOnePodForEachMember(t *testing.T) {
 	} {
 		test.first.ID = "1"
 		members := []Member{test.first, {Name: "b", ID: "2"}, {Name: "c", ID: "3"}}
-		suspects, err := AlarmCheck{Report: Report{Voters: 3, Members: members, Comparison: &Comparison{Verdict: test.verdict}}}.Suspects(pods)
+		report := Report{Voters: 3, Members: members, Comparison: &Comparison{Verdict: test.verdict}}
+		suspects, err := AlarmCheck{AskedIn: "b", Report: report}.Suspects(pods)
 		assert.ErrorContains(t, err, "cannot tell which pod", name)
 		assert.Empty(t, suspects, name)
 	}
@@ -33,7 +34,7 @@ func TestRemovedMemberIsNoSuspectBesideALearner(t *testing.T) {
 	t.Parallel()
 	pods := []*core.Pod{{Name: "a"}, {Name: "b"}, {Name: "c"}, {Name: "d"}, {Name: "removed"}}
 	voters := []Member{{Name: "a", ID: "1"}, {Name: "b", ID: "2"}, {Name: "c", ID: "3"}}
-	check := AlarmCheck{Report: Report{Voters: 3, Members: voters, Comparison: &Comparison{Verdict: verdictAllAgree}}}
+	check := AlarmCheck{AskedIn: "a", Report: Report{Voters: 3, Members: voters, Comparison: &Comparison{Verdict: verdictAllAgree}}}
 	suspects, err := check.Suspects(pods)
 	require.NoError(t, err)
 	assert.Equal(t, pods[3:], suspects)

@@ -77,6 +77,14 @@ func (r Report) MemberIn(p *core.Pod) Member {
 	return Member{}
 }
 
+// HasRemoved reports whether the cluster is known not to list the member of the pod, whose volume is d.
+func (r Report) HasRemoved(p *core.Pod, d output.Disk) bool {
+	if d.MemberID != "" {
+		return !slices.ContainsFunc(r.Members, func(m Member) bool { return m.ID == d.MemberID })
+	}
+	return r.MemberIn(p).Standing == standingUnlisted
+}
+
 // Members runs etcdinit members in a pod. It asks again if a DNS cache may have made the request fail.
 func Members(ctx context.Context, c *kube.Cluster, pod string) (Report, error) {
 	for {

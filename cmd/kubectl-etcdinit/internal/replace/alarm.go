@@ -60,12 +60,11 @@ func (c *command) endAlarm(ctx context.Context, pod string, confirmed inspect.Al
 		return err
 	}
 	alarm := inspect.CheckAlarm(ctx, c.cluster, pod)
-	id := alarm.Report.MemberIn(c.cluster.Pod(pod)).ID
-	if !alarm.IsActive || alarm.Report.ClusterID != confirmed.Report.ClusterID || alarm.Hashes() != confirmed.Hashes() ||
-		id != confirmed.Report.MemberIn(c.cluster.Pod(pod)).ID || c.checkIsSuspect(pod, alarm) != nil {
-		return console.WithHints("a second comparison of the members' data has not confirmed the first. Nothing was changed",
-			"run "+c.cluster.CommandLine("status"))
+	if err := c.checkSameVerdict(pod, confirmed, alarm); err != nil {
+		return console.WithHints("a second comparison of the members' data has not confirmed the first. Nothing was changed\n\n"+
+			console.Sentence(err)+alarm.Hashes(), "to compare the members again, run "+c.cluster.CommandLine("status"))
 	}
+	id := alarm.Report.MemberIn(c.cluster.Pod(pod)).ID
 	if id == "" {
 		c.user.Say("Clearing the alarm.")
 	} else {
@@ -79,6 +78,20 @@ func (c *command) endAlarm(ctx context.Context, pod string, confirmed inspect.Al
 	if err != nil {
 		return console.WithHints(fmt.Sprintf("the repair has not finished, so the volume of %s is kept\n\n%v", pod, err),
 			"to see how to continue, run "+c.cluster.CommandLine("status"))
+	}
+	return nil
+}
+
+// checkSameVerdict returns why the second comparison does not confirm the first, or nil.
+func (c *command) checkSameVerdict(pod string, first, second inspect.AlarmCheck) error {
+	suspects, err := second.Suspects(c.cluster.Pods)
+	if err != nil {
+		return err
+	}
+	p := c.cluster.Pod(pod)
+	isSameMember := second.Report.ClusterID == first.Report.ClusterID && second.Report.MemberIn(p).ID == first.Report.MemberIn(p).ID
+	if !isSameMember || second.Hashes() != first.Hashes() || !slices.Contains(suspects, p) {
+		return errors.New("the members or their hashes have changed")
 	}
 	return nil
 }

@@ -54,10 +54,24 @@ func planReplacement(f *replaceFacts) replacement {
 		q = task.Question{
 			Action:   "delete the PVC " + strings.Join(kube.ClaimNames(f.claims), ", ") + ", and " + join,
 			Loss:     "the data in that PVC; the other members have a quorum, so they have all writes that their cluster has acknowledged",
-			Warnings: []string{d.String() + "."},
+			Warnings: []string{f.describeVolume() + "."},
 		}
 	}
 	return replacement{question: q, claims: f.claims, mayBeUsable: (d.IsIntact() || d.IsUnread()) && !hasOtherCluster && !isBeingDeleted}
+}
+
+// describeVolume returns a sentence, without its period. It never calls the data intact, because the checks of a volume
+// do not find wrong values, which may be why the member is being replaced.
+func (f *replaceFacts) describeVolume() string {
+	switch d := f.disk; {
+	case (d.IsIntact() || d.IsUnread()) && f.report.HasRemoved(f.pod, d):
+		return d.Pod + " is no longer a member of the cluster, so etcd cannot use its data again"
+	case d.Kind == output.DiskInUse:
+		return "The volume of " + d.Pod + " has data, and etcd is running on it"
+	case d.IsUsable():
+		return "The volume of " + d.Pod + " has data that passes etcdinit's checks"
+	}
+	return f.disk.String()
 }
 
 // checkQuorumRemains fails unless the members have a quorum without own, and without any pod that is marked or not ready.

@@ -26,11 +26,14 @@ func alarmSteps(ctx context.Context, c *kube.Cluster) []string {
 	case errors.Is(err, inspect.ErrAllAgree):
 		return []string{summary, "All voters have the same data now. To clear the alarm, see " + inspect.AlarmSection + "."}
 	case err != nil:
-		return []string{
+		lines := []string{
 			summary, "It is unknown which member to replace: " + err.Error() + ".",
 			"Bring back any member that is down, and see " + inspect.AlarmSection + ".",
-			"If the members' hashes show that no majority has the right data:\n  " + c.CommandLine("restore"),
 		}
+		if alarm.Hashes() == "" { // A comparison that has failed says nothing about the data.
+			return append(lines, "To compare the members again:\n  "+c.CommandLine("status"))
+		}
+		return append(lines, "If the members' hashes show that no majority has the right data:\n  "+c.CommandLine("restore"))
 	}
 	pod := suspects[0]
 	finding := "The data of " + pod.Name + " differs from that of a majority, which can be wrong too.\n" +
