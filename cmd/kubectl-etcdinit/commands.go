@@ -40,7 +40,7 @@ func newRootCommand(kubeFlags *genericclioptions.ConfigFlags, user *console.Cons
 
 	snapshot := group("snapshot", "Save, list and check snapshots with the backup CronJob's settings")
 	snapshot.AddCommand(b.snapshotSaveCommand(), b.snapshotListCommand(), b.snapshotStatusCommand())
-	root.AddCommand(b.command("status", "Show the state of each pod, and which command to run next", status.Run),
+	root.AddCommand(b.command("status", "Show the members and the last snapshot, and which command to run next", status.Run),
 		b.replaceCommand(), b.recoverCommand(), b.restoreCommand(), b.cancelCommand(), snapshot, b.defragCommand())
 	return root
 }
@@ -112,7 +112,7 @@ func (b *commandBuilder) snapshotStatusCommand() *cobra.Command {
 
 func (b *commandBuilder) defragCommand() *cobra.Command {
 	var o backup.DefragOptions
-	command := b.command("defrag", "Defragment the members with the defrag CronJob's settings",
+	command := b.command("defrag", "Defragment the members, with the defrag CronJob's settings if there is one",
 		func(ctx context.Context, c *kube.Cluster) error { return backup.RunDefrag(ctx, c, o) })
 	command.Flags().BoolVar(&o.Compact, "compact", false, "First discard the history of all keys, to clear a NOSPACE alarm")
 	addCronJobFlag(command, &o.CronJob)

@@ -35,7 +35,8 @@ func TestSelectingTheStatefulSet(t *testing.T) {
 		assert.Contains(t, w.succeeds("status"), "StatefulSet etcd in the namespace db, context production")
 		assert.Contains(t, w.fails("replace etcd-1 --yes --context staging"), "namespaces/elsewhere/")
 		assert.Contains(t, w.fails("replace etcd-1 --yes -n other"), "namespaces/other/")
-		assert.Contains(t, w.succeeds("--context=staging status -n db"), "kubectl etcdinit restore -n db --context staging")
+		w.Locked(func() { w.IsQuotaFull = true })
+		assert.Contains(t, w.succeeds("--context=staging status -n db"), "kubectl etcdinit defrag --compact -n db --context staging")
 		assert.Contains(t, w.fails("replace other-1 --yes"), "is not a pod of the StatefulSet etcd")
 		assert.Contains(t, w.fails("snapshot safe"), "unknown command")
 
@@ -98,8 +99,6 @@ func TestUnsupportedStatefulSets(t *testing.T) {
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		assert.Contains(t, w.succeeds("status"), "etcd-2  ready\n\nAll pods are ready.")
-
 		w.SetVolumes(map[string]volume{"etcd-1": damagedVolume})
 		text := w.succeeds("status")
 		assert.Contains(t, text, "etcd-1  etcdinit exited with status 44: refused: damaged")

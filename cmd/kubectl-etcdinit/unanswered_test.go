@@ -358,12 +358,12 @@ func TestProceduresWithQuotaForOneJob(t *testing.T) {
 func TestHintsKeepTheirTarget(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		assert.Contains(t, w.succeeds("status --server https://me:hunter2@other:6443"), "restore -n db --server https://other:6443")
-		assert.Contains(t, w.succeeds("status --cluster fake"), "restore -n db --cluster fake")
+		w.fillQuota()
+		assert.Contains(t, w.succeeds("status --server https://me:hunter2@other:6443"), "compact -n db --server https://other:6443")
+		assert.Contains(t, w.succeeds("status --cluster fake"), "compact -n db --cluster fake")
 		const identity = " --as me --as-uid 7 --as-group a --as-group b --as-user-extra k=v"
 		line := "status --token hunter2" + identity
-		assert.Contains(t, w.succeeds(line), "restore -n db"+identity+"\n")
-		assert.Contains(t, w.fails("defrag"), "hint: add one; with the chart, set defrag.enabled=true")
+		assert.Contains(t, w.succeeds(line), "compact -n db"+identity+"\n")
 		w.Change(func() { w.CronJobs[0].Name = "hourly" })
 		assert.Contains(t, w.fails("restore other.db --cronjob hourly"), "kubectl etcdinit snapshot list --cronjob hourly -n db")
 		w.loseQuorum()

@@ -1,4 +1,4 @@
-metadata: {name: etcd-backup}
+metadata: {name: etcd-backup, uid: uid-backup}
 spec:
   schedule: "@hourly"
   jobTemplate:

@@ -17,6 +17,7 @@ spec:
       - name: etcd
         image: example.org/etcd:v3.6.0
         command: [/bin/etcd, --config-file=/run/etcd.yaml]
+        ports: [{name: metrics, containerPort: 2381}]
         securityContext: {runAsUser: 1000, allowPrivilegeEscalation: false}
   volumeClaimTemplates:
   - metadata: {name: data}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 )
 
@@ -66,10 +67,13 @@ func findJob(ctx context.Context, c *kube.Cluster, givenName, kind string, comma
 
 // showJob runs a job, and prints all of its output.
 func showJob(ctx context.Context, c *kube.Cluster, j *podspec.Job, args ...string) error {
+	o, err := runAndShow(ctx, c, j, args...)
+	return cmp.Or(err, o.Err())
+}
+
+// runAndShow is like showJob, but a failure of etcdinit is in the output's status.
+func runAndShow(ctx context.Context, c *kube.Cluster, j *podspec.Job, args ...string) (output.Log, error) {
 	o, err := c.RunJob(ctx, j, slices.Concat(args, []string{"--log-format=console"})...)
-	if err != nil {
-		return err
-	}
 	c.User.Printf("%s", o.Text)
-	return o.Err()
+	return o, err
 }

@@ -10,18 +10,21 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podspec"
 )
 
 // slowRun is longer than the backup of the largest database should take. A run that hangs is active for most of its hour.
 const slowRun = 20 * time.Minute
 
-// HealthWarnings returns the reasons why the backups would not help after the loss of all volumes.
-func HealthWarnings(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) []string {
-	warnings := []string{runWarning(c, b), keyWarning(ctx, c, b), allowEmptyWarning(ctx, c, b)}
+// HealthWarnings returns the reasons why the backups would not help after the loss of all volumes. f may be nil.
+func HealthWarnings(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob, f *Failure) []string {
+	warnings := []string{suspensionWarning(b), runWarning(c, b, f), keyWarning(ctx, c, b), allowEmptyWarning(ctx, c, b)}
 	return slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" })
 }
 
@@ -29,26 +32,76 @@ func isSuspended(b *podspec.BackupJob) bool {
 	return b.CronJob.Spec.Suspend != nil && *b.CronJob.Spec.Suspend
 }
 
-// runWarning returns "" unless the CronJob has stopped saving snapshots.
-func runWarning(c *kube.Cluster, b *podspec.BackupJob) string {
-	name, status := b.CronJob.Name, b.CronJob.Status
+// LastSnapshot says when the CronJob has last saved a snapshot. It returns "" if a failed run may have saved a later one.
+// f may be nil.
+func LastSnapshot(b *podspec.BackupJob, f *Failure) string {
+	saved := cmp.Or(b.CronJob.Status.LastSuccessfulTime, &meta.Time{}).Time
+	switch {
+	case f != nil && f.log.HasStoredSnapshot():
+		saved = f.ended
+	case f != nil, hasFailed(b):
+		return ""
+	case saved.IsZero():
+		return "The CronJob " + b.CronJob.Name + " has not saved a snapshot yet."
+	}
+	age := duration.HumanDuration(max(time.Since(saved), 0))
+	return "The CronJob " + b.CronJob.Name + " saved its last snapshot " + age + " ago, at " + formatTime(saved) + "."
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// awaitsSuccess reports whether the latest scheduled run has failed or is still active.
+func awaitsSuccess(b *podspec.BackupJob) bool {
+	status := b.CronJob.Status
+	return status.LastScheduleTime != nil && (status.LastSuccessfulTime == nil || status.LastSuccessfulTime.Before(status.LastScheduleTime))
+}
+
+func hasFailed(b *podspec.BackupJob) bool {
+	return awaitsSuccess(b) && len(b.CronJob.Status.Active) == 0
+}
+
+// suspensionWarning returns "" unless the CronJob is suspended.
+func suspensionWarning(b *podspec.BackupJob) string {
+	if !isSuspended(b) {
+		return ""
+	}
+	return "The CronJob " + b.CronJob.Name + " is suspended, so it saves no snapshots. Resume it; with the chart, set backup.suspend=false."
+}
+
+// runWarning returns "" unless the CronJob's latest run has failed or hangs.
+func runWarning(c *kube.Cluster, b *podspec.BackupJob, f *Failure) string {
+	run, status := "The latest run of the CronJob "+b.CronJob.Name, b.CronJob.Status
 	lastSuccess := "No run has succeeded yet."
 	if status.LastSuccessfulTime != nil {
-		lastSuccess = "The last successful run was at " + status.LastSuccessfulTime.UTC().Format(time.RFC3339) + "."
+		lastSuccess = "The last successful run was at " + formatTime(status.LastSuccessfulTime.Time) + "."
 	}
 	advice := " To see the cause, run " + c.CommandLine("snapshot", "save") + "."
 	switch {
-	case isSuspended(b):
-		return "The CronJob " + name + " is suspended, so it saves no snapshots. " + lastSuccess +
-			" Resume it; with the chart, set backup.suspend=false."
-	case status.LastScheduleTime == nil, status.LastSuccessfulTime != nil && !status.LastSuccessfulTime.Before(status.LastScheduleTime):
-	case len(status.Active) == 0:
-		return "The latest run of the CronJob " + name + " has failed. " + lastSuccess + advice
-	case time.Since(status.LastScheduleTime.Time) > slowRun:
-		return "The latest run of the CronJob " + name + " began at " + status.LastScheduleTime.UTC().Format(time.RFC3339) +
-			", and has not finished. " + lastSuccess + advice
+	case awaitsSuccess(b) && len(status.Active) > 0 && time.Since(status.LastScheduleTime.Time) > slowRun:
+		return run + " began at " + formatTime(status.LastScheduleTime.Time) + ", and has not finished. " + lastSuccess + advice
+	case f != nil && f.log.Status != 0 && f.log.HasStoredSnapshot():
+		return run + " saved a snapshot, but then failed: " + f.log.LastMessage() + "." + failureAdvice(c, f)
+	case f != nil && f.log.Status != 0:
+		return run + " has failed: " + f.log.LastMessage() + ". " + lastSuccess + failureAdvice(c, f)
+	case f != nil, hasFailed(b):
+		return run + " has failed. " + lastSuccess + advice
 	}
 	return ""
+}
+
+// failureAdvice follows the cause of a failed run. It returns "" if the run names a pod to replace.
+func failureAdvice(c *kube.Cluster, f *Failure) string {
+	save := c.CommandLine("snapshot", "save")
+	_, differs := f.log.Difference()
+	switch p := podNamedIn(f.log, c.Pods); {
+	case f.DifferingPod(c.Pods) != "":
+		return ""
+	case p != nil:
+		return " That may be outdated, because " + p.Name + " has restarted since. To compare the members again, run " + save + "."
+	case differs:
+		return " See " + output.CorruptionSection + "."
+	}
+	return " To try again and see the hints, run " + save + "."
 }
 
 // keyWarning returns "" unless the CronJob encrypts and lacks the private key, which restore takes from it.

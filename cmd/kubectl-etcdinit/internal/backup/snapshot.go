@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -75,23 +77,35 @@ func RunStatus(ctx context.Context, c *kube.Cluster, o StatusOptions) error {
 	return Check(ctx, c, b, place, o.SkipHashCheck)
 }
 
+// DifferenceError means that a snapshot was saved, but that the members' data differs.
+type DifferenceError struct{ error }
+
 // Save saves a snapshot. It prunes nothing, because the operator may still need an older snapshot.
 func Save(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob, flags ...string) error {
 	// A snapshot is pruned only if it exceeds both --keep and --keep-for, and neither can be unset.
 	always := []string{"--keep=" + strconv.Itoa(math.MaxInt32), "--min-age=0s"}
-	return showJob(ctx, c, b.Job, slices.Concat(b.Args, always, flags)...)
+	o, err := runAndShow(ctx, c, b.Job, slices.Concat(b.Args, always, flags)...)
+	if err != nil || !o.FailedOnlyForDifference() {
+		return cmp.Or(err, o.Err())
+	}
+	hint := "see " + output.CorruptionSection
+	if p := podNamedIn(o, c.Pods); p != nil {
+		hint = "if your keys are right in another pod, run " + c.CommandLine("replace", p.Name)
+	}
+	return DifferenceError{console.WithHints("a snapshot was saved, but "+o.LastMessage(), hint)}
 }
 
 // SaveNewCluster saves the first snapshot after a restore or a recovery.
 func SaveNewCluster(ctx context.Context, c *kube.Cluster, b *podspec.BackupJob) error {
 	c.User.Say("Saving a snapshot of the new cluster.")
-	if err := Save(ctx, c, b); err != nil {
+	err := Save(ctx, c, b)
+	if _, differs := errors.AsType[DifferenceError](err); err != nil && !differs {
 		return console.WithHints("the new cluster is running, but has no snapshot: "+err.Error()+
 			"\n\nUntil it has one, an automatic restore would bring back the old cluster's data.",
 			"if the data has an older root password, put that password in root's Secret",
 			"fix the cause, run "+c.CommandLine("snapshot", "save")+", and then start the clients")
 	}
-	return nil
+	return err
 }
 
 // Check runs etcdinit snapshot status for a snapshot or a location, and prints its output.

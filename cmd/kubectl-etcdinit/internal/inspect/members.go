@@ -49,13 +49,14 @@ type Member struct {
 	Role             string
 	Standing, Why    string
 	PeerURLs         []string
-	Hash             string // of its keys; set only with a Comparison
+	Hash             string // of its keys; set only with an alarm or a difference
 }
 
 // IsLearner reports whether the member does not vote yet.
 func (m Member) IsLearner() bool { return m.Role == "learner" }
 
-func (m Member) isHealthyVoter() bool { return m.Standing == "same" && m.Role != "" && !m.IsLearner() }
+// IsHealthyVoter reports whether the member counts for the quorum, and is not known to have wrong data.
+func (m Member) IsHealthyVoter() bool { return m.Standing == "same" && m.Role != "" && !m.IsLearner() }
 
 // runsIn reports whether the member's name or address is that of the pod.
 func (m Member) runsIn(p *core.Pod) bool {
@@ -133,7 +134,7 @@ func RunningClusterID(ctx context.Context, c *kube.Cluster, disks []output.Disk)
 // UnhealthyError lists the problems of the members other than the pod's. An alarm makes a member unhealthy too.
 func (r Report) UnhealthyError(p *core.Pod) error {
 	lines := []string{"too few of the other members are healthy for a quorum\n"}
-	for _, m := range lists.Filter(r.Members, func(m Member) bool { return !m.isHealthyVoter() && !m.runsIn(p) }) {
+	for _, m := range lists.Filter(r.Members, func(m Member) bool { return !m.IsHealthyVoter() && !m.runsIn(p) }) {
 		lines = append(lines, "  "+console.OneLine(m.Name+": "+cmp.Or(m.Why, m.Standing)))
 	}
 	return errors.New(strings.TrimSpace(strings.Join(lines, "\n")))
@@ -141,7 +142,7 @@ func (r Report) UnhealthyError(p *core.Pod) error {
 
 // HasQuorumWithout reports whether the healthy voters are a majority without the members of the leaving pods.
 func (r Report) HasQuorumWithout(leaving []*core.Pod, otherReadyPods int) bool {
-	others := len(lists.Filter(r.Members, func(m Member) bool { return m.isHealthyVoter() && !slices.ContainsFunc(leaving, m.runsIn) }))
+	others := len(lists.Filter(r.Members, func(m Member) bool { return m.IsHealthyVoter() && !slices.ContainsFunc(leaving, m.runsIn) }))
 	for _, p := range leaving {
 		isIdentified := slices.ContainsFunc(r.Members, func(m Member) bool { return m.runsIn(p) })
 		// Its member may be among those that were counted, even if its node does not respond to Kubernetes.

@@ -1,5 +1,5 @@
-// Package inspect finds out what a member's volume contains, where that volume is, which members are healthy, and
-// whose data differs under a CORRUPT alarm.
+// Package inspect finds out what a member's volume contains, where that volume is, which members are healthy, what
+// their metrics show, and whose data differs.
 package inspect
 
 import (

@@ -2,7 +2,9 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,28 @@ func (c *Cluster) CronJobs(ctx context.Context) ([]batch.CronJob, error) {
 		return nil, err
 	}
 	return list.Items, nil
+}
+
+// JobsOf returns those Jobs of the CronJob that Kubernetes has kept.
+func (c *Cluster) JobsOf(ctx context.Context, cronJob *batch.CronJob) ([]batch.Job, error) {
+	list, err := c.client.BatchV1().Jobs(c.Set.Namespace).List(ctx, meta.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(list.Items, func(j batch.Job) bool { return !meta.IsControlledBy(&j, cronJob) }), nil
+}
+
+// ReadJobLog reads the end of a container's log in the Job's latest pod.
+func (c *Cluster) ReadJobLog(ctx context.Context, job *batch.Job, container string) (output.Log, error) {
+	list, err := c.podClient().List(ctx, meta.ListOptions{LabelSelector: meta.FormatLabelSelector(job.Spec.Selector)})
+	if err != nil {
+		return output.Log{}, err
+	}
+	if len(list.Items) == 0 {
+		return output.Log{}, errors.New("the Job " + job.Name + " has no pod")
+	}
+	latest := slices.MaxFunc(list.Items, func(a, b core.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	return c.ReadRecentLog(ctx, &latest, container)
 }
 
 // ConfigMap returns a ConfigMap from which a job takes its settings.

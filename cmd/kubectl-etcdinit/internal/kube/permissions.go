@@ -17,13 +17,14 @@ type Permission string
 
 // These permissions are also checked on their own.
 const (
-	DeleteClaimsPermission Permission = "delete persistentvolumeclaims"
-	ListCronJobsPermission Permission = "list cronjobs.batch"
+	AddContainersPermission Permission = "patch pods/ephemeralcontainers"
+	DeleteClaimsPermission  Permission = "delete persistentvolumeclaims"
+	ListCronJobsPermission  Permission = "list cronjobs.batch"
 )
 
 func podPermissions() []Permission {
 	return []Permission{
-		"get pods", "get pods/log", "patch pods", "delete pods", "patch pods/ephemeralcontainers", "get persistentvolumeclaims",
+		"get pods", "get pods/log", "patch pods", "delete pods", AddContainersPermission, "get persistentvolumeclaims",
 	}
 }
 

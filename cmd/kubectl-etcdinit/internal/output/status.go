@@ -16,6 +16,9 @@ const (
 	statusDiverged    Status = 45
 )
 
+// IsConfigError reports whether a setting or a credential is wrong.
+func (s Status) IsConfigError() bool { return s == statusConfig }
+
 // IsRetryable reports whether another attempt may succeed.
 func (s Status) IsRetryable() bool { return s >= 30 && s <= 34 }
 

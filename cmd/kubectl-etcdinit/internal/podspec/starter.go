@@ -3,11 +3,13 @@
 package podspec
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
 
 	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 )
@@ -130,6 +132,25 @@ func (s *Starter) mountContaining(file string) *core.VolumeMount {
 // isWithin reports whether file is the directory dir, or is below it.
 func isWithin(file, dir string) bool {
 	return strings.HasPrefix(path.Clean(file)+"/", strings.TrimSuffix(path.Clean(dir), "/")+"/")
+}
+
+// MetricsPort returns where etcd serves /metrics and /health: at the port named metrics, or else at that of an HTTP probe.
+// port is 0 if there is neither.
+func (s *Starter) MetricsPort() (scheme string, port int32) {
+	numberOf := func(port intstr.IntOrString) int32 {
+		i := slices.IndexFunc(s.Etcd.Ports, func(p core.ContainerPort) bool { return p.Name == port.StrVal })
+		if port.Type == intstr.String && i >= 0 {
+			return s.Etcd.Ports[i].ContainerPort
+		}
+		return port.IntVal
+	}
+	port = numberOf(intstr.FromString("metrics"))
+	for _, probe := range []*core.Probe{s.Etcd.ReadinessProbe, s.Etcd.LivenessProbe, s.Etcd.StartupProbe} {
+		if probe != nil && probe.HTTPGet != nil && (port == 0 || port == numberOf(probe.HTTPGet.Port)) {
+			return cmp.Or(strings.ToLower(string(probe.HTTPGet.Scheme)), "http"), numberOf(probe.HTTPGet.Port)
+		}
+	}
+	return "http", port
 }
 
 // HasProbe reports whether the container becomes ready only once etcd responds.

@@ -1,6 +1,7 @@
 package podspec
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/yaml"
 )
 
@@ -141,4 +143,26 @@ func readManifest[T any](t *testing.T, file string) *T {
 	object := new(T)
 	require.NoError(t, yaml.Unmarshal(content, object))
 	return object
+}
+
+func TestMetricsPort(t *testing.T) {
+	t.Parallel()
+	probe := func(scheme core.URIScheme, port string) *core.Probe {
+		return &core.Probe{HTTPGet: &core.HTTPGetAction{Scheme: scheme, Port: intstr.Parse(port)}}
+	}
+	ports := []core.ContainerPort{{ContainerPort: 2380}, {Name: "client", ContainerPort: 2379}, {Name: "metrics", ContainerPort: 2381}}
+	for name, test := range map[string]struct {
+		etcd core.Container
+		want string
+	}{
+		"neither":            {etcd: core.Container{Ports: ports[:2], ReadinessProbe: &core.Probe{}}, want: "http 0"},
+		"a named port":       {etcd: core.Container{Ports: ports}, want: "http 2381"},
+		"a probe's number":   {etcd: core.Container{Ports: ports[:2], LivenessProbe: probe("", "8080")}, want: "http 8080"},
+		"a probe's name":     {etcd: core.Container{Ports: ports[:2], ReadinessProbe: probe("HTTPS", "client")}, want: "https 2379"},
+		"both, with TLS":     {etcd: core.Container{Ports: ports, ReadinessProbe: probe("HTTPS", "metrics")}, want: "https 2381"},
+		"a redirected probe": {etcd: core.Container{Ports: ports, ReadinessProbe: probe("HTTPS", "15020")}, want: "http 2381"},
+	} {
+		scheme, port := (&Starter{Etcd: test.etcd}).MetricsPort()
+		assert.Equal(t, test.want, fmt.Sprint(scheme, " ", port), name)
+	}
 }

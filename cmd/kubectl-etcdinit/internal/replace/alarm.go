@@ -15,7 +15,6 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/task"
 )
 
 // Under a CORRUPT alarm, replace first removes the pod's member and clears the alarm, and only then deletes the volume.
@@ -35,23 +34,16 @@ func (c *command) checkIsSuspect(pod string, alarm inspect.AlarmCheck) error {
 	return alarm.Refusal(c.cluster, pod+" may have the right data")
 }
 
-// withAlarm adds the removal and its evidence to the question of a replacement. The majority may be wrong, so
-// the question asks for the PVC's name, which --yes does not answer.
+// withAlarm adds the removal and its evidence to the question of a replacement.
 func (plan *replacement) withAlarm(d output.Disk, isListed bool, alarm inspect.AlarmCheck) {
 	q := &plan.question
-	finding := d.Pod + " is no longer a member, and the remaining voters have the same data:"
+	finding := d.Pod + " is no longer a member, and the remaining voters have the same data."
 	q.Action = "clear the alarm CORRUPT, " + q.Action
 	if isListed {
-		finding = "The data of " + d.Pod + " differs from that of a majority:"
+		finding = differenceFinding(d.Pod)
 		q.Action = "remove the member of " + d.Pod + ", " + q.Action
 	}
-	if q.Name == "" && len(plan.claims) > 0 {
-		last := task.LastCopyQuestion(d, plan.claims, "")
-		q.Loss, q.Name, q.Noun = last.Loss, last.Name, last.Noun
-		q.Warnings = last.Warnings[1:] // The first describes the volume, whose checks do not find this kind of damage.
-	}
-	q.Warnings = append(q.Warnings, finding+alarm.Hashes(),
-		"The majority can be wrong too, if one of its members was copied from another. Answer no unless you have checked your keys there.")
+	plan.withDifference(d, finding+alarm.Report.Hashes())
 }
 
 // endAlarm removes the pod's member, and waits until the others serve again. confirmed is the evidence that the user has seen.
@@ -62,7 +54,7 @@ func (c *command) endAlarm(ctx context.Context, pod string, confirmed inspect.Al
 	alarm := inspect.CheckAlarm(ctx, c.cluster, pod)
 	if err := c.checkSameVerdict(pod, confirmed, alarm); err != nil {
 		return console.WithHints("a second comparison of the members' data has not confirmed the first. Nothing was changed\n\n"+
-			console.Sentence(err)+alarm.Hashes(), "to compare the members again, run "+c.cluster.CommandLine("status"))
+			console.Sentence(err)+alarm.Report.Hashes(), "to compare the members again, run "+c.cluster.CommandLine("status"))
 	}
 	id := alarm.Report.MemberIn(c.cluster.Pod(pod)).ID
 	if id == "" {
@@ -90,7 +82,7 @@ func (c *command) checkSameVerdict(pod string, first, second inspect.AlarmCheck)
 	}
 	p := c.cluster.Pod(pod)
 	isSameMember := second.Report.ClusterID == first.Report.ClusterID && second.Report.MemberIn(p).ID == first.Report.MemberIn(p).ID
-	if !isSameMember || second.Hashes() != first.Hashes() || !slices.Contains(suspects, p) {
+	if !isSameMember || second.Report.Hashes() != first.Report.Hashes() || !slices.Contains(suspects, p) {
 		return errors.New("the members or their hashes have changed")
 	}
 	return nil

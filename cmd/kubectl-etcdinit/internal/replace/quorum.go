@@ -36,6 +36,9 @@ func (c *command) checkOthers(ctx context.Context, pod string) (inspect.Report, 
 		if report.HasCorruptAlarm() { // The pod may have the only right copy.
 			return inspect.Report{}, errAlarm
 		}
+		if err := c.checkNoOtherDiffers(pod, report.DifferingPod(c.cluster.Pods), report); err != nil {
+			return inspect.Report{}, err
+		}
 		if report.HasQuorumWithout([]*core.Pod{c.cluster.Pod(pod)}, len(ready)) {
 			return report, nil
 		}
@@ -53,6 +56,9 @@ func (c *command) checkOthers(ctx context.Context, pod string) (inspect.Report, 
 }
 
 func (c *command) withoutQuorumError(ctx context.Context, pod string, cause error) error {
+	if _, differs := errors.AsType[otherDiffersError](cause); differs {
+		return cause
+	}
 	hints := []string{
 		"bring back any member that is down but has its data",
 		"if the quorum is permanently lost, first run " + c.cluster.CommandLine("recover") + ", or restore if no volume is intact",

@@ -250,7 +250,8 @@ func (c *command) prepareForRestore(ctx context.Context, f *restoreFacts, b *pod
 		}
 	}
 	c.user.Say("Saving the current data.")
-	if err := backup.Save(ctx, c.cluster, b, "--require-restorable=false"); err != nil && ctx.Err() == nil {
+	err := backup.Save(ctx, c.cluster, b, "--require-restorable=false")
+	if _, isSaved := errors.AsType[backup.DifferenceError](err); err != nil && !isSaved && ctx.Err() == nil {
 		if f.unfinished.Exists() {
 			return console.WithHints("the writes that were made since this restore began cannot be saved, so it was not continued\n\n"+err.Error(),
 				"fix the cause, and run the command again", "to give up, run "+c.cluster.CommandLine("cancel"))

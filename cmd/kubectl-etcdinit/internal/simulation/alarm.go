@@ -7,7 +7,8 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/lists"
 )
 
-// This file follows what etcdinit members and members remove do under a CORRUPT alarm.
+// This file follows what etcdinit members and members remove do under a CORRUPT alarm, and what they and
+// snapshot save do without one if the members' data differs.
 
 const rightHash = "1000"
 
@@ -54,16 +55,37 @@ func (w *Cluster) addAlarm(report Object, members []Object, askedIn string) {
 	}
 	comparison, differs := w.compare()
 	report["comparison"] = comparison
+	w.addHashes(members, differs, "unwell")
+}
+
+// addHashes marks the pod that differs, which may be "", and gives the other voters the standing.
+func (w *Cluster) addHashes(members []Object, differs, standing string) {
 	voters := w.voterNames()
 	for i, pod := range w.PodNames() {
 		if slices.Contains(voters, pod) && !slices.ContainsFunc(voters, w.isDown) {
 			members[i]["hash"] = w.Volumes[pod].hash()
-			members[i]["standing"] = "unwell"
+			members[i]["standing"] = standing
 		}
 		if pod == differs {
 			members[i]["standing"] = "differs"
 		}
 	}
+}
+
+// compareAfterSave returns the end of a save that has stored its snapshot. A CronJob logs in the console format.
+func (w *Cluster) compareAfterSave() outcome {
+	failed := func(message string) outcome {
+		const end = "\n\nhint: check your keys\nsee: status 40, reason backup-voters-differ, in the manual's troubleshooting.md\n"
+		return outcome{status: 40, log: "etcdinit: " + message + end}
+	}
+	voters := w.voterNames()
+	switch _, differs := w.compare(); {
+	case differs != "":
+		return failed("the data of " + differs + " differs from the majority's")
+	case slices.ContainsFunc(voters, func(pod string) bool { return w.Volumes[pod].hash() != w.Volumes[voters[0]].hash() }):
+		return failed("the voters' data differs, and it is unknown whose is wrong")
+	}
+	return outcome{}
 }
 
 // removeUnderAlarm removes a member that is down without any proof that it differs. An older etcdinit removes any member.

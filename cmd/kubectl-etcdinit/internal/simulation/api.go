@@ -43,7 +43,7 @@ func (w *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.Method != http.MethodGet && path != "selfsubjectaccessreviews" {
 		w.afterWrite()
 	}
-	if code != http.StatusOK {
+	if code != http.StatusOK && object == nil {
 		reasons := map[int]meta.StatusReason{
 			http.StatusNotFound: meta.StatusReasonNotFound, http.StatusConflict: meta.StatusReasonConflict,
 			http.StatusForbidden: meta.StatusReasonForbidden,
@@ -94,6 +94,8 @@ func (w *Cluster) serve(request *http.Request, path []string, body []byte) (code
 		return http.StatusOK, &apps.ControllerRevisionList{Items: w.history}
 	case "GET cronjobs":
 		return http.StatusOK, &batch.CronJobList{Items: w.CronJobs}
+	case "GET jobs":
+		return http.StatusOK, &batch.JobList{Items: w.Jobs}
 	case "GET configmaps":
 		if i := slices.IndexFunc(w.ConfigMaps, func(c core.ConfigMap) bool { return c.Name == name }); i >= 0 {
 			return http.StatusOK, &w.ConfigMaps[i]
@@ -108,15 +110,26 @@ func (w *Cluster) serve(request *http.Request, path []string, body []byte) (code
 		return http.StatusOK, w.runJobPod(decode(body, &core.Pod{}))
 	case "GET pods", "PATCH pods", "DELETE pods":
 		if name == "" {
-			var list core.PodList
-			for _, name := range slices.Sorted(maps.Keys(w.Pods)) {
-				list.Items = append(list.Items, *w.Pods[name].Pod)
-			}
-			return http.StatusOK, &list
+			return http.StatusOK, w.listPods(request.URL.Query().Get("labelSelector"))
+		}
+		if path[2] == "proxy" {
+			return w.serveMetricsPort(name, path[3])
 		}
 		return w.servePod(request, name, path[2], body)
 	}
 	return http.StatusNotFound, nil
+}
+
+// listPods returns the pods of one Job if the selector names it, and otherwise those that belong to no Job.
+func (w *Cluster) listPods(selector string) *core.PodList {
+	_, job, _ := strings.Cut(selector, batch.JobNameLabel+"=")
+	var list core.PodList
+	for _, name := range slices.Sorted(maps.Keys(w.Pods)) {
+		if w.Pods[name].Labels[batch.JobNameLabel] == job {
+			list.Items = append(list.Items, *w.Pods[name].Pod)
+		}
+	}
+	return &list
 }
 
 func (w *Cluster) denies(verb, resource, subresource string) bool {

@@ -54,10 +54,7 @@ func nextSteps(t podspec.Task, pods []podFacts, commandLine func(...string) stri
 	case slices.ContainsFunc(pods, func(p podFacts) bool { return p.needsCancel }):
 		return []string{step("Some pods still have a restore or a recovery that the StatefulSet no longer has. To restart them", "cancel")}
 	case len(unready) == 0:
-		return []string{ // A full quota leaves the pods ready.
-			step(`All pods are ready. If writes fail with "database space exceeded"`, "defrag", "--compact"),
-			step("If the data is bad", "restore"),
-		}
+		return []string{"All pods are ready."}
 	case !slices.ContainsFunc(pods, func(p podFacts) bool { return !p.defersToBackups }):
 		return []string{
 			"All volumes are empty, and the backup settings allow no new cluster.",

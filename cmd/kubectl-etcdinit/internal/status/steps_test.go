@@ -39,7 +39,7 @@ func TestNextSteps(t *testing.T) {
 	}
 	for states, want := range map[string]string{
 		"":                                     "",
-		"ready ready ready":                    "defrag --compact, restore",
+		"ready ready ready":                    "",
 		"ready ready restarting":               "status",
 		"ready ready terminating":              "status",
 		"ready ready missing":                  "",

@@ -13,21 +13,39 @@ import (
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/task"
 )
 
-func showWarnings(ctx context.Context, c *kube.Cluster) {
-	warnings := recoveryWarnings(ctx, c)
+// preparedness is what status has found out about the backups, and about the procedures that may be needed later.
+type preparedness struct {
+	lastSnapshot string // a sentence, or ""
+	differingPod string // according to the latest backup, or ""
+	warnings     []string
+}
+
+func checkPreparedness(ctx context.Context, c *kube.Cluster) preparedness {
+	var p preparedness
+	var mayListCronJobs bool
+	if p.warnings, mayListCronJobs = recoveryWarnings(ctx, c); mayListCronJobs {
+		p.checkBackups(ctx, c)
+	}
 	if shared := task.SharedNodeWarning(c.Pods, c.CommandLine); shared != "" && c.MostPodsReady() {
-		warnings = append(warnings, shared)
+		p.warnings = append(p.warnings, shared)
 	}
-	if len(warnings) > 0 {
-		c.User.Say("")
+	return p
+}
+
+func (p *preparedness) show(user *console.Console) {
+	if p.lastSnapshot != "" {
+		user.Say("\n%s", p.lastSnapshot)
 	}
-	for _, warning := range warnings {
-		c.User.Warn("%s", warning)
+	if len(p.warnings) > 0 {
+		user.Say("")
+	}
+	for _, warning := range p.warnings {
+		user.Warn("%s", warning)
 	}
 }
 
 // recoveryWarnings returns what would keep replace, recover or restore from working.
-func recoveryWarnings(ctx context.Context, c *kube.Cluster) (warnings []string) {
+func recoveryWarnings(ctx context.Context, c *kube.Cluster) (warnings []string, mayListCronJobs bool) {
 	refusals := func(commands string, problems []string) {
 		for _, problem := range problems {
 			warnings = append(warnings, commands+" would refuse this StatefulSet. "+problem)
@@ -43,28 +61,29 @@ func recoveryWarnings(ctx context.Context, c *kube.Cluster) (warnings []string) 
 	} else if len(missing) > 0 {
 		warnings = append(warnings, "You lack permissions that replace, recover or restore needs: "+strings.Join(missing, ", ")+".")
 	}
-	if slices.Contains(missing, string(kube.ListCronJobsPermission)) {
-		return warnings
-	}
-	return append(warnings, backupWarnings(ctx, c)...)
+	return warnings, !slices.Contains(missing, string(kube.ListCronJobsPermission))
 }
 
-// backupWarnings returns what would keep restore from reading the snapshots.
-func backupWarnings(ctx context.Context, c *kube.Cluster) []string {
+// checkBackups adds the result of the latest backup, and what would keep restore from reading the snapshots.
+func (p *preparedness) checkBackups(ctx context.Context, c *kube.Cluster) {
+	warn := func(warnings ...string) { p.warnings = append(p.warnings, warnings...) }
 	b, err := backup.Find(ctx, c, "" /* name */)
 	if missing, isMissing := errors.AsType[*backup.NoCronJobError](err); isMissing {
-		return []string{"There is no backup CronJob named " + missing.Name + ", which restore needs. " + console.Capitalize(missing.Hint) + "."}
+		warn("There is no backup CronJob named " + missing.Name + ", which restore needs. " + console.Capitalize(missing.Hint) + ".")
+		return
 	}
 	if err != nil {
-		return []string{"Cannot check the backups: " + console.FirstLine(err) + "."}
+		warn("Cannot check the backups: " + console.FirstLine(err) + ".")
+		return
 	}
-	warnings := slices.Concat(backup.HealthWarnings(ctx, c, b), podspec.SnapshotOwnerWarnings(&c.Set.Spec.Template.Spec, c.Starter, b))
+	failure := backup.LatestFailure(ctx, c, b)
+	p.lastSnapshot, p.differingPod = backup.LastSnapshot(b, failure), failure.DifferingPod(c.Pods)
+	warn(backup.HealthWarnings(ctx, c, b, failure)...)
+	warn(podspec.SnapshotOwnerWarnings(&c.Set.Spec.Template.Spec, c.Starter, b)...)
 	err = backup.CheckSharedClaims(ctx, c, b)
 	if refusal, isRefusal := errors.AsType[*backup.SharedClaimError](err); isRefusal {
-		return append(warnings, "restore would refuse, because "+refusal.Cause+". "+console.Capitalize(backup.SharedClaimHint)+".")
+		warn("restore would refuse, because " + refusal.Cause + ". " + console.Capitalize(backup.SharedClaimHint) + ".")
+	} else if err != nil {
+		warn("Cannot check the backups' volume: " + console.FirstLine(err) + ".")
 	}
-	if err != nil {
-		return append(warnings, "Cannot check the backups' volume: "+console.FirstLine(err)+".")
-	}
-	return warnings
 }

@@ -1,0 +1,56 @@
+package replace
+
+import (
+	"context"
+
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/backup"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/task"
+)
+
+// Without an alarm, the cluster keeps serving beside a member with wrong data, and that member is replaced like any other.
+
+// otherDiffersError means that the replacement would leave a member with wrong data among fewer intact ones.
+type otherDiffersError struct{ error }
+
+// findDifferingPod returns the pod whose data differs from the majority's, or "". The latest backup compares the values
+// of larger databases than the report does.
+func (c *command) findDifferingPod(ctx context.Context, report inspect.Report) string {
+	if pod := report.DifferingPod(c.cluster.Pods); pod != "" {
+		return pod
+	}
+	b, err := backup.Find(ctx, c.cluster, "" /* name */)
+	if err != nil { // replace needs no backups.
+		return ""
+	}
+	return backup.LatestFailure(ctx, c.cluster, b).DifferingPod(c.cluster.Pods)
+}
+
+// checkNoOtherDiffers fails if the pod has a healthy voter, and differing, which may be "", is another pod.
+func (c *command) checkNoOtherDiffers(pod, differing string, report inspect.Report) error {
+	if differing == "" || differing == pod || !report.MemberIn(c.cluster.Pod(pod)).IsHealthyVoter() {
+		return nil
+	}
+	return otherDiffersError{console.WithHints(
+		pod+" is healthy, but the data of "+differing+" differs from the majority's. Nothing was changed",
+		"if your keys are right in "+pod+", first run "+c.cluster.CommandLine("replace", differing), "otherwise see "+output.CorruptionSection)}
+}
+
+func differenceFinding(pod string) string {
+	return "The data of " + pod + " differs from that of a majority."
+}
+
+// withDifference adds the result of a comparison to the question of a replacement. The majority may be wrong, so
+// the question asks for the PVC's name, which --yes does not answer.
+func (plan *replacement) withDifference(d output.Disk, finding string) {
+	q := &plan.question
+	if q.Name == "" && len(plan.claims) > 0 {
+		last := task.LastCopyQuestion(d, plan.claims, "")
+		q.Loss, q.Name, q.Noun = last.Loss, last.Name, last.Noun
+		q.Warnings = last.Warnings[1:] // The first describes the volume, whose checks do not find this kind of damage.
+	}
+	q.Warnings = append(q.Warnings, finding,
+		"The majority can be wrong too, if one of its members was copied from another. Answer no unless you have checked your keys there.")
+}
