@@ -4,8 +4,10 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -49,6 +51,35 @@ func (o *operator) replaceCommand(t *testing.T, n int) string {
 func (o *operator) status(t *testing.T) string {
 	t.Helper()
 	return startInTerminal(t, o.script(t, "status")).exits(t, 0)
+}
+
+// awaitStatus repeats status until its output shows what is wanted, and returns that output. On a busy machine, the
+// members' metrics may come too late for one run.
+func (o *operator) awaitStatus(t *testing.T, what string, isShown func(output string) bool) string {
+	t.Helper()
+	var output string
+	eventually(t, 3*time.Minute, "status shows "+what, func() error {
+		if output = o.status(t); !isShown(output) {
+			return errors.New(output)
+		}
+		return nil
+	})
+	return output
+}
+
+// wantHealthyStatus checks that status shows three members and a snapshot, offers no repair, and adds no container.
+func (o *operator) wantHealthyStatus(t *testing.T) {
+	t.Helper()
+	memberLine := regexp.MustCompile(`(?m)^\S+  ready  (leader  |follower)  etcd 3\.\d+\.\d+  database [\d.]+ MiB of [\d.]+ GiB \(\d+%\)$`)
+	const containers = "kubectl -n %s get pods -o jsonpath='{..ephemeralContainers[*].name}'"
+	before := must(t, containers, o.ns)
+	output := o.awaitStatus(t, "a healthy cluster", func(output string) bool {
+		hasMembers := len(memberLine.FindAllString(output, -1)) == 3 && strings.Count(output, " leader ") == 1
+		return hasMembers && strings.Contains(output, "saved its last snapshot") && strings.HasSuffix(output, "\nAll pods are ready.\n")
+	})
+	t.Logf("status prints:\n%s", output)
+	assert.NotRegexp(t, `etcdinit (defrag|restore)|suspended`, output)
+	assert.Equal(t, before, must(t, containers, o.ns))
 }
 
 // save saves a snapshot, and then writes keys that the snapshot lacks.

@@ -134,12 +134,15 @@ func (o *operator) fillQuota(t *testing.T, key func() string) {
 	allReady(t, o.ns, 3, 30*time.Second)
 }
 
-// clearQuota runs the page's command, which must make the cluster writable again.
+// clearQuota runs the page's command, which status must suggest too, and which must make the cluster writable again.
 func (o *operator) clearQuota(t *testing.T) {
 	t.Helper()
 	o.verify(t)
 	require.ErrorIs(t, o.put(t.Context()), rpctypes.ErrNoSpace)
+	output := o.awaitStatus(t, "the full quota", func(output string) bool { return strings.Contains(output, "The quota is full") })
+	assert.Contains(t, output, "\n  kubectl etcdinit defrag --compact -n "+o.ns)
 	o.run(t, "compact")
+	assert.NotContains(t, o.status(t), "The quota is full")
 	o.fill(t, 10)
 	o.verify(t)
 }
