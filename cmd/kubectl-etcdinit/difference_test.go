@@ -21,37 +21,32 @@ func (w *world) diverge(pods ...string) {
 
 func TestFailedBackupLeadsToRepair(t *testing.T) {
 	t.Parallel()
-	for name, isLarge := range map[string]bool{"a small database": false, "a large database": true} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(t *testing.T, w *world) {
-				w.Locked(func() { w.HasLargeDatabase = isLarge })
-				w.diverge("etcd-1")
-				r := w.runAs(user{killAfterWrites: 1}, "status")
-				assert.False(t, r.wasInterrupted, "status must only read")
-				assert.Contains(t, r.text, "saved its last snapshot 30s ago")
-				assert.Contains(t, r.text, savedButFailed+"the data of etcd-1 differs from the majority's.\n")
-				assert.Contains(t, r.text, "If they are right, repair etcd-1:\n  kubectl etcdinit replace etcd-1 -n db\n")
-				assert.NotRegexp(t, `etcdinit (restore|recover)`, r.text)
+	inWorld(t, func(t *testing.T, w *world) {
+		w.diverge("etcd-1")
+		r := w.runAs(user{killAfterWrites: 1}, "status")
+		assert.False(t, r.wasInterrupted, "status must only read")
+		assert.Contains(t, r.text, "saved its last snapshot 30s ago")
+		assert.Contains(t, r.text, savedButFailed+"the data of etcd-1 differs from the majority's.\n")
+		assert.Contains(t, r.text, "If they are right, repair etcd-1:\n  kubectl etcdinit replace etcd-1 -n db\n")
+		assert.NotRegexp(t, `etcdinit (restore|recover)`, r.text)
 
-				assert.Contains(t, w.fails("replace etcd-0 --yes"), "if your keys are right in etcd-0, first run kubectl etcdinit replace etcd-1")
-				w.fails("replace etcd-1 --yes")
-				w.wantNoChange()
+		assert.Contains(t, w.fails("replace etcd-0 --yes"), "if your keys are right in etcd-0, first run kubectl etcdinit replace etcd-1")
+		w.fails("replace etcd-1 --yes")
+		w.wantNoChange()
 
-				text := w.succeeds("replace etcd-1", "data-etcd-1")
-				assert.Contains(t, text, "Warning: The data of etcd-1 differs from that of a majority.")
-				assert.Contains(t, text, "Earlier snapshots may have the wrong data. To save a new one, run kubectl etcdinit snapshot save")
-				w.wantHealthy(oldCluster, clusterRevision)
+		text := w.succeeds("replace etcd-1", "data-etcd-1")
+		assert.Contains(t, text, "Warning: The data of etcd-1 differs from that of a majority.")
+		assert.Contains(t, text, "Earlier snapshots may have the wrong data. To save a new one, run kubectl etcdinit snapshot save")
+		w.wantHealthy(oldCluster, clusterRevision)
 
-				text = w.succeeds("status")
-				assert.Contains(t, text, "etcd-1 has restarted since. To compare the members again, run kubectl etcdinit snapshot save")
-				assert.NotContains(t, text, "etcdinit replace")
-				w.succeeds("snapshot save")
-				assert.NotContains(t, w.succeeds("replace etcd-0 --yes"), "Earlier snapshots")
-				w.Change(w.RunBackup)
-				assert.NotContains(t, w.succeeds("status"), "Warning")
-			})
-		})
-	}
+		text = w.succeeds("status")
+		assert.Contains(t, text, "etcd-1 has restarted since. To compare the members again, run kubectl etcdinit snapshot save")
+		assert.NotContains(t, text, "etcdinit replace")
+		w.succeeds("snapshot save")
+		assert.NotContains(t, w.succeeds("replace etcd-0 --yes"), "Earlier snapshots")
+		w.Change(w.RunBackup)
+		assert.NotContains(t, w.succeeds("status"), "Warning")
+	})
 }
 
 func TestBackupWithoutVerdictOffersNoRepair(t *testing.T) {

@@ -45,3 +45,9 @@ func TestRemovedMemberIsNoSuspectBesideALearner(t *testing.T) {
 	require.ErrorContains(t, err, "a learner may have wrong data")
 	assert.Empty(t, suspects)
 }
+
+func TestHashesShowVoterAtAnotherRevision(t *testing.T) {
+	t.Parallel()
+	report := Report{Members: []Member{{Name: "a", Hash: "7"}, {Name: "b", Standing: standingDiffers}, {Name: "c", Role: "learner"}}}
+	assert.Equal(t, "\n  a  hash 7\n  b  another revision  <- differs", report.Hashes())
+}

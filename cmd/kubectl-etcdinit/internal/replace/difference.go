@@ -1,9 +1,6 @@
 package replace
 
 import (
-	"context"
-
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/backup"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/console"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
@@ -15,22 +12,10 @@ import (
 // otherDiffersError means that the replacement would leave a member with wrong data among fewer intact ones.
 type otherDiffersError struct{ error }
 
-// findDifferingPod returns the pod whose data differs from the majority's, or "". The latest backup compares the values
-// of larger databases than the report does.
-func (c *command) findDifferingPod(ctx context.Context, report inspect.Report) string {
-	if pod := report.DifferingPod(c.cluster.Pods); pod != "" {
-		return pod
-	}
-	b, err := backup.Find(ctx, c.cluster, "" /* name */)
-	if err != nil { // replace needs no backups.
-		return ""
-	}
-	return backup.LatestFailure(ctx, c.cluster, b).DifferingPod(c.cluster.Pods)
-}
-
-// checkNoOtherDiffers fails if the pod has a healthy voter, and differing, which may be "", is another pod.
-func (c *command) checkNoOtherDiffers(pod, differing string, report inspect.Report) error {
-	if differing == "" || differing == pod || !report.MemberIn(c.cluster.Pod(pod)).IsHealthyVoter() {
+// checkNoOtherDiffers fails if the pod has a healthy voter, and the data of another pod differs from the majority's.
+func (c *command) checkNoOtherDiffers(pod string, report inspect.Report) error {
+	differing := report.DifferingPod(c.cluster.Pods)
+	if differing == "" || !report.MemberIn(c.cluster.Pod(pod)).IsHealthyVoter() {
 		return nil
 	}
 	return otherDiffersError{console.WithHints(

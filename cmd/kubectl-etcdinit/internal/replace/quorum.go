@@ -36,7 +36,7 @@ func (c *command) checkOthers(ctx context.Context, pod string) (inspect.Report, 
 		if report.HasCorruptAlarm() { // The pod may have the only right copy.
 			return inspect.Report{}, errAlarm
 		}
-		if err := c.checkNoOtherDiffers(pod, report.DifferingPod(c.cluster.Pods), report); err != nil {
+		if err := c.checkNoOtherDiffers(pod, report); err != nil {
 			return inspect.Report{}, err
 		}
 		if report.HasQuorumWithout([]*core.Pod{c.cluster.Pod(pod)}, len(ready)) {
