@@ -97,6 +97,7 @@ func TestEachClaimIsNamedWithoutQuorum(t *testing.T) {
 
 // Only the PVC for snapshots is on the lost node.
 func TestRecoverDoesNotOfferDataOnNetworkDisk(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.mountClaim("snapshots", "/snapshots", nil /* edit */)

@@ -120,7 +120,7 @@ func TestEachRequestFails(t *testing.T) {
 		t.Run(test.line, func(t *testing.T) {
 			t.Parallel()
 			hasFailed := true
-			for n := 1; hasFailed; n++ {
+			for n := 1; hasFailed; n += stride() {
 				inWorld(t, func(t *testing.T, w *world) {
 					test.setUp(w)
 					send, count := w.failNth(n)

@@ -18,9 +18,9 @@ import (
 // killAtEachWrite kills a command after each of its changing requests in turn, and calls check some time later.
 func killAtEachWrite(t *testing.T, setUp func(*world), line string, check func(*testing.T, *world), answers ...string) {
 	t.Helper()
-	for _, pause := range []time.Duration{0, 7 * time.Second, 20 * time.Second} {
+	for i, pause := range []time.Duration{0, 7 * time.Second, 20 * time.Second} {
 		wasKilled := true
-		for writes := 1; wasKilled; writes++ {
+		for writes := 1 + 2*i%stride(); wasKilled; writes += stride() {
 			wasKilled = false
 			t.Run(fmt.Sprintf("%s after write %d", pause, writes), func(t *testing.T) {
 				inWorld(t, func(t *testing.T, w *world) {

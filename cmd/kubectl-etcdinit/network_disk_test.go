@@ -20,6 +20,7 @@ func (w *world) moveDisks(delay time.Duration, pods ...string) {
 }
 
 func TestRecoverWaitsForNetworkDisks(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	for _, delay := range []time.Duration{time.Minute, 4*time.Minute + 30*time.Second, 6*time.Minute + 30*time.Second} {
 		inEachRollout(t, 3, func(t *testing.T, w *world) {
@@ -38,6 +39,7 @@ func TestRecoverWaitsForNetworkDisks(t *testing.T) {
 }
 
 func TestRecoverFromDiskThatIsStillMoving(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.loseQuorum()
@@ -48,6 +50,7 @@ func TestRecoverFromDiskThatIsStillMoving(t *testing.T) {
 }
 
 func TestRecoverGivesUpOnDiskThatNeverMounts(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-2": {}})

@@ -177,6 +177,7 @@ func TestRecoverFinishesCancelledCommit(t *testing.T) {
 
 // The test follows the warning above the prompt.
 func TestRecoverExplainsOutdatedCommit(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-1": {Commit: recoveryCommit()}})

@@ -70,6 +70,7 @@ func TestReplaceWithoutQuorum(t *testing.T) {
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			sampleByName(t)
 			inWorld(t, func(t *testing.T, w *world) {
 				w.SetVolumes(test.volumes)
 				if test.unfinished != "" {
@@ -92,6 +93,7 @@ func TestReplaceWithoutQuorum(t *testing.T) {
 }
 
 func TestReplaceChecksAgainAfterTheAnswer(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	for name, meanwhile := range map[string]func(*world){
 		"the survivor is lost": func(w *world) { w.SetVolumes(map[string]volume{"etcd-0": {}}) },
@@ -239,6 +241,7 @@ func TestReplaceOfAnotherClustersData(t *testing.T) {
 }
 
 func TestReplaceOnNodeThatIsDown(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-1": {}, "etcd-2": {Cluster: oldCluster, IsNodeDown: true}})
@@ -253,6 +256,7 @@ func TestReplaceOnNodeThatIsDown(t *testing.T) {
 }
 
 func TestReplaceEndsOnlyTheGracePeriod(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	for name, setUp := range map[string]func(*world){"init": keepHealthy, "exec": useExec} {
 		for cause, isEnded := range map[string]bool{"etcd-2 is replaced after --replace-after 5m0s": true, "etcd-2 still runs elsewhere": false} {

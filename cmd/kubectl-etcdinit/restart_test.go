@@ -53,6 +53,7 @@ func TestPodThatWaitsAtItsRestartIsNotBroken(t *testing.T) {
 }
 
 func TestCancelWaitsForPodThatAwaitsConnection(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		leaveDryRun(w)
@@ -63,6 +64,7 @@ func TestCancelWaitsForPodThatAwaitsConnection(t *testing.T) {
 }
 
 func TestUnneededRecoveryWaitsForPodThatAwaitsItsRecord(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
@@ -75,6 +77,7 @@ func TestUnneededRecoveryWaitsForPodThatAwaitsItsRecord(t *testing.T) {
 
 // The pods that cancel restarts may wait in etcdinit before a DNS cache delays the members' answer.
 func TestCancelAsksTheMembersAfterThePodsOwnWaits(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.killOnEvent(restoreOldSnapshot, "create etcd-2")

@@ -108,6 +108,7 @@ func TestRestoreOfDamagedLogs(t *testing.T) {
 
 // A volume that could not be read may have data. The restore must then neither discard it nor report success.
 func TestRestoreToEmptyVolumesKeepsLateData(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-0": cordonedVolume, "etcd-1": {}, "etcd-2": {}})

@@ -49,6 +49,7 @@ func regainQuorumBeside(w *world, empty string) {
 }
 
 func TestRecoverKeepsItsTaskWhileMemberIsEmpty(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		w.delayReadiness()
@@ -67,6 +68,7 @@ func TestRecoverKeepsItsTaskWhileMemberIsEmpty(t *testing.T) {
 
 // Neither order gets past the last pod. But Kubernetes 1.37 restarts pods that are not available yet.
 func TestRecoverEndsBesideEmptyLastPod(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		w.Locked(func() { w.Set.Spec.MinReadySeconds, w.original.MinReadySeconds = 90, 90 })
@@ -92,6 +94,7 @@ func TestCancelAsksBeforeRolloutStopsCluster(t *testing.T) {
 }
 
 func TestRolloutWithSpareMemberNeedsNoQuestion(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inEachRollout(t, 5, func(_ *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-0": {}, "etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
@@ -111,6 +114,7 @@ func TestRolloutOfSingleMemberIsAnnounced(t *testing.T) {
 
 // In each test, the cluster serves, but no pod is ready yet.
 func TestCommandsDuringTheReadinessDelay(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	restartAndServe := func(w *world) {
 		w.Locked(func() {
@@ -170,6 +174,7 @@ func TestQuorumReturnsDuringQuestion(t *testing.T) {
 }
 
 func TestCancelAsksTheMembersAfterTheReadinessDelay(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		w.delayReadiness()
@@ -183,6 +188,7 @@ func TestCancelAsksTheMembersAfterTheReadinessDelay(t *testing.T) {
 
 // These members are an older chart's with S3: they have the delay, and start no empty cluster beside snapshots.
 func TestProceduresWithTheReadinessDelay(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		w.delayReadiness()

@@ -190,6 +190,7 @@ func TestRecoverInAnotherNamespace(t *testing.T) {
 }
 
 func TestWaitForForecastQuorum(t *testing.T) {
+	leaveToCI(t)
 	t.Parallel()
 	t.Run("an empty pod cannot make up for a crash", func(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {

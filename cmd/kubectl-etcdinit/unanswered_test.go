@@ -111,6 +111,7 @@ func TestCancelSaysWhatHappenedToTheData(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			sampleByName(t)
 			inWorld(t, func(t *testing.T, w *world) {
 				w.Locked(func() { w.DNSCacheExpiry = time.Now().Add(time.Hour) })
 				test.setUp(w)

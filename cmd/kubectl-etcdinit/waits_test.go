@@ -70,6 +70,7 @@ func TestEveryWaitInEveryState(t *testing.T) {
 	} {
 		for name, state := range states {
 			t.Run(wait.name+"/"+name, func(t *testing.T) {
+				sampleByName(t)
 				t.Parallel()
 				inWorld(t, func(t *testing.T, w *world) {
 					wait.setUp(w)

@@ -17,9 +17,9 @@ func (v *Volume) hash() string { return cmp.Or(v.WrongHash, rightHash) }
 // etcdLog returns the end of etcd's log, which shows the alarm until a few seconds after it was cleared.
 func (w *Cluster) etcdLog() string {
 	if w.HasAlarm && !w.ProbesLie && !w.LogsNoAlarm || w.probesUntilReady > 0 {
-		return LogLine(Object{"level": "warn", "msg": "Health check error", "reason": "[-]data_corruption failed: alarm activated: CORRUPT\n"})
+		return `{"level":"warn","msg":"Health check error","reason":"[-]data_corruption failed: alarm activated: CORRUPT\n"}` + "\n"
 	}
-	return running("ready to serve client requests").log
+	return `{"level":"info","msg":"ready to serve client requests"}` + "\n"
 }
 
 func (w *Cluster) voterNames() []string {
