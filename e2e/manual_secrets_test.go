@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
-	"github.com/etcdinit/etcdinit/internal/testkit/release"
 )
 
 // TestManualKeepsSecrets pastes the blocks that write secrets into interactive shells, twice or with
@@ -92,15 +91,4 @@ func TestManualKeepsSecretsOutOfGit(t *testing.T) {
 func (a *admin) secretDigests(h *lab.Host) []string {
 	printed := a.run("find . /etc/etcd -type f ! -name etcdinit.env -exec sha256sum {} + | sed 's|/[^/]*$||'", h)
 	return strings.Split(printed, "\n")
-}
-
-func TestManualRenewsTheLatestReleasesSecrets(t *testing.T) {
-	t.Parallel()
-	checkout, program := release.Tree(t, "docs", "deploy"), release.Built(t, "etcdinit")
-	setup := firstClusterSetup
-	setup.install = func(a *admin) {
-		released := &admin{site: a.site, t: a.t, checkout: checkout, program: program}
-		released.installReleasedFirstCluster()
-	}
-	followManual(t, setup, []manualTask{{"upgrade", (*admin).upgradePackage}, {"renew", (*admin).renewReleasedSecrets}})
 }

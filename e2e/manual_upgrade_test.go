@@ -13,20 +13,14 @@ import (
 // Hosts that were set up by the latest release's manual need no upgrade step, and still wait for a restore after a total loss.
 func TestManualOfTheLatestRelease(t *testing.T) {
 	t.Parallel()
-	checkout, program := release.Tree(t, "docs", "deploy"), release.Built(t, "etcdinit")
-	for _, released := range []struct {
-		name    string
-		setup   hostSetup
-		install func(*admin)
-	}{
-		{"first cluster", firstClusterSetup, (*admin).installReleasedFirstCluster},
-		{"production", productionSetup, (*admin).installReleasedProduction},
-		{"existing cluster", existingClusterSetup, existingClusterSetup.install},
-	} {
-		t.Run(released.name, func(t *testing.T) {
-			setup := released.setup
-			setup.install = func(a *admin) { released.install(&admin{site: a.site, t: a.t, checkout: checkout, program: program}) }
-			followManual(t, setup, []manualTask{
+	withBackups := firstClusterSetup
+	withBackups.install = func(a *admin) {
+		a.startCluster()
+		a.scheduleBackups()
+	}
+	for _, setup := range []hostSetup{withBackups, productionSetup, existingClusterSetup} {
+		t.Run(setup.name, func(t *testing.T) {
+			followManual(t, asReleased(t, setup), []manualTask{
 				{"upgrade", (*admin).upgradePackage},
 				{"total loss", (*admin).stayDownUntilRestore},
 			})
@@ -34,32 +28,26 @@ func TestManualOfTheLatestRelease(t *testing.T) {
 	}
 }
 
-// startReleasedCluster follows the release's "Start the cluster". The steps of today's setups change with today's pages.
-func (a *admin) startReleasedCluster() {
-	a.installPrograms(a.members...)
-	a.installPrograms(a.desk)
-	a.run(a.read(installPage+"#certificates-and-secrets").Block("certificates"), a.desk)
-	a.copySecrets(memberFiles, a.members...)
-	a.run(a.read(installPage+"#configure-the-members").Block("configure"), a.members...)
-	steps := a.read(installPage + "#run-etcd-under-systemd")
-	a.run(steps.Block("unit"), a.members...)
-	a.await(steps.Block("health"), a.members[0])
+// Today's program and pages must work with the etcd-secrets that the latest release has created.
+func TestManualRenewsTheLatestReleasesSecrets(t *testing.T) {
+	t.Parallel()
+	followManual(t, asReleased(t, productionSetup), []manualTask{
+		{"upgrade", func(a *admin) {
+			a.installPackage(a.desk)
+			a.upgradePackage()
+		}},
+		{"renew", (*admin).renewCertificates},
+		{"new CA", (*admin).replaceCA},
+	})
 }
 
-func (a *admin) installReleasedFirstCluster() {
-	a.startReleasedCluster()
-	a.scheduleBackups()
-}
-
-func (a *admin) installReleasedProduction() {
-	a.startReleasedCluster()
-	steps := a.read(installPage + "#authentication")
-	a.run(inSecrets(steps.Block("root-password")), a.desk)
-	a.copySecrets("root-password", a.members...)
-	a.run(steps.Block("password"), a.members...)
-	a.run(steps.Block("auth"), a.members[0])
-	a.auth = true
-	a.enableReplacementAndBackups()
+// asReleased returns a setup that installs the latest release, and follows that release's pages.
+func asReleased(t *testing.T, setup hostSetup) hostSetup {
+	t.Helper()
+	checkout, program := release.Tree(t, "docs", "deploy"), release.Built(t, "etcdinit")
+	install := setup.install
+	setup.install = func(a *admin) { install(&admin{site: a.site, t: a.t, checkout: checkout, program: program}) }
+	return setup
 }
 
 // upgradePackage upgrades one member at a time. After each, all members must serve, and all timers' services must save.
