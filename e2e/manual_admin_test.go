@@ -90,6 +90,11 @@ func (a *admin) run(commands string, hosts ...*lab.Host) string {
 	return results[0].Stdout
 }
 
+// keepRunning starts commands that keep running. Killing the process also kills all of its children.
+func (a *admin) keepRunning(commands string, h *lab.Host) *lab.Proc {
+	return h.Start("unshare", append(strings.Fields("--pid --kill-child env"), a.shellArgs(commands)...)...)
+}
+
 // pasted makes commands continue after an error, as in the reader's shell.
 func pasted(commands string) string { return "set +e\n" + commands }
 

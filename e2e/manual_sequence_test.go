@@ -23,6 +23,7 @@ const (
 	operationsPage = "../docs/operations.md"
 	backupPage     = "../docs/backup.md"
 	recoveryPage   = "../docs/recovery.md"
+	copyPage       = "../docs/copy-from-snapshot.md"
 )
 
 // manualTask is one procedure of the manual, with the failure that calls for it.
@@ -128,6 +129,7 @@ func TestManualAfterMishapsWithSecrets(t *testing.T) {
 		{"gateway client", (*admin).connectGatewayClient},
 		{"certificate without names", (*admin).tryCertificateWithoutNames},
 		{"lost secrets", (*admin).replaceCAWithoutSecrets},
+		{"expired CA", (*admin).replaceExpiredCA},
 		{"leaked client", (*admin).lockOutLeakedClient},
 	})
 }
@@ -149,15 +151,20 @@ func TestManualRecoveryOnOneMachine(t *testing.T) {
 	}
 }
 
+// installSite sets up a healthy cluster, and returns the reader who has installed it.
+func installSite(t *testing.T, setup hostSetup) *admin {
+	t.Helper()
+	installer := &admin{site: newSite(t, setup), t: t}
+	setup.install(installer)
+	installer.awaitHealthy()
+	return installer
+}
+
 // followManual sets up a cluster, and runs the tasks until one fails. After each task, all members
 // must survive a restart, and have the keys from before it.
 func followManual(t *testing.T, setup hostSetup, tasks []manualTask) {
 	t.Helper()
-	s := newSite(t, setup)
-	installer := &admin{site: s, t: t}
-	setup.install(installer)
-	installer.awaitHealthy()
-
+	s := installSite(t, setup).site
 	var keys []string
 	for _, task := range tasks {
 		passed := t.Run(task.name, func(t *testing.T) {

@@ -66,20 +66,32 @@ func (a *admin) replaceCAWithoutSecrets() {
 	a.desk.Write("member.tar", a.run(files, a.members[0]))
 	a.run("tar -xf member.tar --no-overwrite-dir -C "+secretsFolder, a.desk)
 	a.replaceCA()
+
+	issue := a.fill(steps.Follow("#issue-a-certificate").Block("issue"), "app", "patroni")
+	a.run(issue+" "+steps.Inline("--no-common-name"), a.desk)
+	require.NotContains(a.t, a.run(inSecrets("openssl x509 -noout -subject -in patroni.crt"), a.desk), "CN")
 }
 
-// renewReleasedSecrets uses today's program and pages on the latest release's etcd-secrets, whose CA ends with its certificates.
-func (a *admin) renewReleasedSecrets() {
-	const notice = `follow "Replace the CA"`
-	a.installPackage(a.desk)
-	a.issueClientCertificate(a.read(operationsPage + "#issue-a-certificate"))
-	steps := a.read(operationsPage + "#rotate-certificates")
-	require.Contains(a.t, a.run(steps.Block("member-names"), a.desk), notice)
-	a.installCertificate(steps)
-	a.writeAsClient()
+// replaceExpiredCA follows "Replace the CA" after the CA has expired and the members have lost their connections.
+func (a *admin) replaceExpiredCA() {
+	a.run(inSecrets("openssl x509 -in ca.crt -key ca.key -days -1 -out expired.crt; mv expired.crt ca.crt"), a.desk)
+	a.copySecrets("ca.crt", a.members...)
+	a.run("systemctl stop etcd; cp ca.crt /etc/etcd/tls/; systemctl start --no-block etcd", a.members...)
 
-	a.replaceCA()
-	require.NotContains(a.t, a.run(steps.Block("member-names"), a.desk), notice)
+	steps := a.read(operationsPage + "#replace-the-ca")
+	a.run(steps.Block("new-ca"), a.desk)
+	a.copySecrets("new-ca.crt", a.members...)
+	a.run(steps.Block("trust"), a.members...)
+	a.run(steps.Inline("systemctl restart --no-block etcd"), a.members...)
+	require.NotZero(a.t, a.try(steps.Inline("etcdinit members"), a.members[0]).Status)
+	a.copySecrets("tls.crt tls.key", a.members...)
+	a.run(steps.Follow("#rotate-certificates").Block("certificate"), a.members...)
+	a.awaitHealthy()
+	a.issueClientCertificate(steps.Follow("#issue-a-certificate"))
+	a.run(steps.Block("distrust"), a.members...)
+	a.restartInTurn()
+	a.run("rm -r "+steps.Inline("etcd-secrets/old"), a.desk)
+	a.writeAsClient()
 }
 
 // lockOutLeakedClient follows "A leaked client key", up to the replacement of the CA.

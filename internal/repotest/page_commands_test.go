@@ -33,6 +33,7 @@ var pageGroups = []pageGroup{
 	},
 	{[]string{"docs/operations-kubernetes.md", "docs/recovery-kubernetes.md"}, []string{"e2e/kubernetes/*_test.go"}},
 	{[]string{"docs/troubleshooting.md"}, []string{"e2e/manual_troubleshooting_test.go", "e2e/kubernetes/base_test.go"}},
+	{[]string{"docs/copy-from-snapshot.md"}, []string{"e2e/manual_copy_test.go"}},
 	{[]string{"docs/clients.md"}, []string{"e2e/manual_*", "e2e/clients/*_test.go"}},
 	{[]string{"plugins/README.md"}, []string{"e2e/systemd/plugin.sh"}},
 	{[]string{"docs/security.md"}, []string{"e2e/manual_peer_port_test.go"}},
