@@ -264,7 +264,7 @@ func TestCorruptMembersByHand(t *testing.T) {
 	assert.Contains(t, must(t, "%s", in("etcd-1", o.script(t, "check-keys"))), wrongValue)
 	for line := range strings.Lines(must(t, "%s", in(intactPod, o.script(t, "list-members")))) {
 		if columns := strings.Split(line, ", "); columns[2] != intactPod {
-			remove := edit(t, in(intactPod, o.script(t, "remove-member")), "MEMBER-ID", columns[0])
+			remove := edit(t, o.forMember(t, "remove-member", 0), "MEMBER-ID", columns[0])
 			eventually(t, time.Minute, columns[2]+" is removed", func() error {
 				_, err := sh(t, remove)
 				if err != nil && strings.Contains(err.Error(), "member not found") { // An earlier attempt has only timed out.
