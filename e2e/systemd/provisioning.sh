@@ -150,8 +150,8 @@ playbook_rolling_change() {
 	step "Ansible: a change waits for a healthy cluster, restarts one member at a time, and keeps the key"
 }
 
-# enable_authentication: take the manual's steps, and put root's password where the examples find it.
-enable_authentication() {
+# provisioned_authentication: take the manual's steps, and put root's password where the examples find it.
+provisioned_authentication() {
 	desk "$(block "$manual" root-password)"
 	cp "$secrets/root-password" "$workstation_clone/etcd-secrets/"
 	distribute root-password
@@ -165,7 +165,7 @@ rebuild() {
 }
 
 playbook_rebuild() {
-	enable_authentication
+	provisioned_authentication
 	rebuild 83
 	play_passes --diff -e if_running=replace
 	! grep -qFf "$secrets/root-password" "$dir/play" || fail "the playbook prints root's password"
@@ -234,7 +234,7 @@ with_user_data() {
 	ignition_size 86
 	healthy user-data
 
-	enable_authentication
+	provisioned_authentication
 	rebuild 85
 	sh_on 85 "echo ETCDINIT_IF_RUNNING=replace >>$settings"
 	sh_on 85 "$(user_data_script root-password)"
