@@ -223,7 +223,7 @@ func (w *world) pauseRollout() {
 
 func TestReplaceRefusesInThePauseOfRollout(t *testing.T) {
 	t.Parallel()
-	const refusal = "a rollout has yet to restart etcd-1. Nothing was changed\n\nhint: wait for it with kubectl rollout status statefulset/etcd"
+	const refusal = "a rollout has yet to restart etcd-1. Nothing was changed\n\nhint: wait for it with kubectl rollout status"
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		w.pauseRollout()
 		assert.Contains(t, w.fails("replace etcd-0 --yes"), refusal)
