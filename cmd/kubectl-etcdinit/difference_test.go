@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -106,5 +107,29 @@ func TestRestoreCountsSnapshotOfMembersThatDiffer(t *testing.T) {
 		assert.NotContains(t, w.succeeds(restoreOldSnapshot), "was not saved")
 		time.Sleep(time.Minute)
 		assert.NotContains(t, w.succeeds("status"), "etcdinit replace")
+	})
+}
+
+func TestUndecidedDifferenceIsNoLostQuorum(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.SetVolumes(map[string]volume{"etcd-2": {}})
+		w.diverge("etcd-1")
+		for _, pod := range w.PodNames() {
+			text := w.fails("replace --yes " + pod)
+			assert.Regexp(t, `(?s)unknown whose is wrong.*hint: see "A member has corrupt data"`, text)
+			assert.NotRegexp(t, `quorum|recover|restore`, strings.ReplaceAll(text, "recovery-kubernetes.md", ""))
+		}
+		w.wantNoChange()
+	})
+}
+
+func TestReplaceSaysWhenValuesWereNotCompared(t *testing.T) {
+	t.Parallel()
+	const warning = "Warning: The members' values were not compared: "
+	inWorld(t, func(t *testing.T, w *world) {
+		assert.NotContains(t, w.fails("replace etcd-1", "no"), warning)
+		w.Locked(func() { w.NotCompared = "the hashes keep changing" })
+		assert.Contains(t, w.fails("replace etcd-1", "no"), warning+"the hashes keep changing.")
 	})
 }

@@ -36,6 +36,7 @@ type Report struct {
 	Voters       int
 	Members      []Member
 	Alarms       []Finding
+	NotCompared  string      // why the voters' values were not compared, or ""
 	Comparison   *Comparison // nil without a CORRUPT alarm, and from an etcdinit before v1.21.0
 }
 

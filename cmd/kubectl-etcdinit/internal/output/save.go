@@ -12,8 +12,8 @@ const CorruptionSection = `"A member has corrupt data" in the manual's recovery-
 const (
 	// memberDiffers follows "the data of" and a member's name.
 	memberDiffers = " differs from the majority's"
-	// votersDiffer is in the message if it is unknown whose data is wrong.
-	votersDiffer = "the voters' data differs"
+	// VotersDiffer is in the message if it is unknown whose data is wrong. etcdinit members then reports it for each voter.
+	VotersDiffer = "the voters' data differs"
 
 	// A save that fails for one of these reasons has stored its snapshot.
 	reasonVotersDiffer  = "backup-voters-differ"
@@ -39,5 +39,5 @@ func (o Log) Difference() (member string, found bool) {
 	if match := regexp.MustCompile(`the data of (\S+)` + memberDiffers).FindStringSubmatch(text); match != nil {
 		return match[1], true
 	}
-	return "", o.Mentions(votersDiffer)
+	return "", o.Mentions(VotersDiffer)
 }

@@ -9,11 +9,16 @@ import (
 
 // Without an alarm, the cluster keeps serving beside a member with wrong data, and that member is replaced like any other.
 
-// otherDiffersError means that the replacement would leave a member with wrong data among fewer intact ones.
+// otherDiffersError means that the replacement could leave a member with wrong data among fewer intact ones.
 type otherDiffersError struct{ error }
 
 // checkNoOtherDiffers fails if the pod has a healthy voter, and the data of another pod differs from the majority's.
+// It also fails if it is unknown whose data is wrong.
 func (c *command) checkNoOtherDiffers(pod string, report inspect.Report) error {
+	if report.HasUndecidedDifference() {
+		const cause = "the members' data differs, and it is unknown whose is wrong. Nothing was changed"
+		return otherDiffersError{console.WithHints(cause+report.Hashes(), "see "+output.CorruptionSection)}
+	}
 	differing := report.DifferingPod(c.cluster.Pods)
 	if differing == "" || !report.MemberIn(c.cluster.Pod(pod)).IsHealthyVoter() {
 		return nil

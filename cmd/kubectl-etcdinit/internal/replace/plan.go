@@ -56,6 +56,10 @@ func planReplacement(f *replaceFacts) replacement {
 			Loss:     "the data in that PVC; the other members have a quorum, so they have all writes that their cluster has acknowledged",
 			Warnings: []string{f.describeVolume() + "."},
 		}
+		if own.IsHealthyVoter() && f.report.NotCompared != "" {
+			q.Warnings = append(q.Warnings, "The members' values were not compared: "+console.OneLine(f.report.NotCompared)+
+				". If they may differ, answer no unless you have checked your keys in the other pods, and save a snapshot afterwards.")
+		}
 	}
 	return replacement{question: q, claims: f.claims, mayBeUsable: (d.IsIntact() || d.IsUnread()) && !hasOtherCluster && !isBeingDeleted}
 }

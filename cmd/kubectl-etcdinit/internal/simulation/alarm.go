@@ -10,7 +10,10 @@ import (
 // This file follows what etcdinit members and members remove do under a CORRUPT alarm, and what they and
 // snapshot save do without one if the members' data differs.
 
-const rightHash = "1000"
+const (
+	rightHash           = "1000"
+	undecidedDifference = "the voters' data differs, and it is unknown whose is wrong"
+)
 
 func (v *Volume) hash() string { return cmp.Or(v.WrongHash, rightHash) }
 
@@ -46,6 +49,11 @@ func (w *Cluster) compare() (comparison Object, differs string) {
 	return Object{"verdict": "none", "why": "no majority agrees with all voters but one"}, ""
 }
 
+func (w *Cluster) runningVotersDiffer() bool {
+	voters := slices.DeleteFunc(w.voterNames(), w.isDown)
+	return slices.ContainsFunc(voters, func(pod string) bool { return w.Volumes[pod].hash() != w.Volumes[voters[0]].hash() })
+}
+
 // addAlarm adds the alarm to a report. The alarm always names etcd-0, whichever member is corrupt.
 func (w *Cluster) addAlarm(report Object, members []Object, askedIn string) {
 	report["alarms"] = []Object{{"message": "the members' data differs (alarm CORRUPT), so the cluster refuses requests"}}
@@ -78,12 +86,11 @@ func (w *Cluster) compareAfterSave() outcome {
 		const end = "\n\nhint: check your keys\nsee: status 40, reason backup-voters-differ, in the manual's troubleshooting.md\n"
 		return outcome{status: 40, log: "etcdinit: " + message + end}
 	}
-	voters := w.voterNames()
 	switch _, differs := w.compare(); {
 	case differs != "":
 		return failed("the data of " + differs + " differs from the majority's")
-	case slices.ContainsFunc(voters, func(pod string) bool { return w.Volumes[pod].hash() != w.Volumes[voters[0]].hash() }):
-		return failed("the voters' data differs, and it is unknown whose is wrong")
+	case w.runningVotersDiffer():
+		return failed(undecidedDifference)
 	}
 	return outcome{}
 }
