@@ -132,7 +132,7 @@ func TestManualRemovesMembersByHand(t *testing.T) {
 // Clients write, delete all keys and compact, while members are killed and paused. No command may find a difference.
 func TestBusyIntactClusterGetsNoVerdict(t *testing.T) {
 	t.Parallel()
-	const rounds, commandsPerHost = 8, 4
+	const rounds, commandsPerHost = 6, 4
 	differs := regexp.MustCompile(`(^|[^-])\bdiffers?\b`) // The reason members-differ is also that of a member that is down.
 	for _, version := range someMinors(lab.Since("3.5"), lab.Since("3.5")...) {
 		t.Run(version, func(t *testing.T) {

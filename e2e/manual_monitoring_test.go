@@ -23,7 +23,7 @@ func TestEtcdServesTheMetricsOfTheAlerts(t *testing.T) {
 	require.NotEmpty(t, names)
 	for _, version := range minors(lab.Versions()...) {
 		t.Run(version, func(t *testing.T) {
-			c := newBarrierCluster(t, shape{size: 1, extra: "listen-metrics-urls: http://127.0.0.1:2381\n"})
+			c := newBarrierCluster(t, shape{size: 1, extra: "listen-metrics-urls: http://127.0.0.1:2381\nenable-grpc-gateway: true\n"})
 			c.boot(version)
 			c.hosts[0].Put("key", "value")
 			raiseCorruptAlarm(t, c.hosts[0])
