@@ -26,7 +26,12 @@ func TestTroubleshootingPage(t *testing.T) {
 	procs := c.start(lab.Newest)
 
 	c.hosts[0].Put("key", "value")
+	var written string
+	for command := range strings.Lines(page.Block("new-revision")) {
+		written = c.hosts[0].Etcdctl(strings.Fields(command)[1:]...)
+	}
 	revision := strconv.FormatInt(c.SameHash(c.hosts...), 10)
+	assert.Contains(t, written, `"Revision" : `+revision+"\n")
 	compare := strings.ReplaceAll(page.Block("compare"), "REVISION", revision)
 	var hashes []string
 	for _, line := range printedHash.FindAllStringSubmatch(c.hosts[0].Etcdctl(strings.Fields(compare)[1:]...), -1) {

@@ -98,11 +98,22 @@ func (r *revisions) allEqual() bool {
 	return !slices.ContainsFunc(r.voters, func(v etcdclient.Health) bool { return v.Status.Revision != r.voters[0].Status.Revision })
 }
 
+func (r *revisions) isBehind(m, other etcdclient.Member) bool {
+	return r.behind[pair{m.ID, other.ID}] > 1
+}
+
+// anyBehind reports whether one of the members lacks a revision of one of the others.
+func (r *revisions) anyBehind(members, others []etcdclient.Member) bool {
+	return slices.ContainsFunc(members, func(m etcdclient.Member) bool {
+		return slices.ContainsFunc(others, func(other etcdclient.Member) bool { return r.isBehind(m, other) })
+	})
+}
+
 // conflicts returns how many of the others conflict with m.
 func (r *revisions) conflicts(m etcdclient.Member, others []etcdclient.Member) int {
 	n := 0
 	for _, other := range others {
-		if r.behind[pair{m.ID, other.ID}] > 1 || r.behind[pair{other.ID, m.ID}] > 1 {
+		if r.isBehind(m, other) || r.isBehind(other, m) {
 			n++
 		}
 	}
@@ -111,7 +122,7 @@ func (r *revisions) conflicts(m etcdclient.Member, others []etcdclient.Member) i
 
 // anyConflict reports whether two of the members conflict.
 func (r *revisions) anyConflict(members []etcdclient.Member) bool {
-	return slices.ContainsFunc(members, func(m etcdclient.Member) bool { return r.conflicts(m, members) > 0 })
+	return r.anyBehind(members, members)
 }
 
 // unopposed returns the voters that conflict with fewer than quorum others. The lowest revision comes first, because

@@ -31,7 +31,7 @@ func TestSaveComparesTheVoters(t *testing.T) {
 		{name: "a wrong value on the source", change: func(w *world) { w.b.hash = 1 }, source: "c", failure: "members remove --endpoints=a,c 2"},
 		{name: "a wrong value on the leader", change: func(w *world) { w.a.hash = 1 }, source: "b", failure: "the data of a differs"},
 		{name: "a lost write", change: func(w *world) { w.b.status.Revision-- }, source: "c", failure: "the data of b differs"},
-		{name: "an extra write", change: func(w *world) { w.b.status.Revision++ }, source: "c", failure: "the data of b differs"},
+		{name: "an extra write", change: func(w *world) { w.b.status.Revision++ }, source: "c", failure: "of b differs", keeps: true},
 		{name: "in a pod", change: func(w *world) { w.b.hash, w.Commands.Pod = 1, true }, source: "c", failure: "kubectl etcdinit replace"},
 		{name: "no majority", change: func(w *world) { w.a.hash, w.b.hash = 1, 2 }, source: "b", failure: unknown, keeps: true},
 		{name: "a tie", change: func(w *world) { w.b.hash, w.c.err = 1, down }, source: "b", failure: unknown, keeps: true},
@@ -98,6 +98,19 @@ func TestDifferenceIsReportedBeforeItsConsequences(t *testing.T) {
 
 		assert.Equal(t, exit.ReasonBackupVotersDiffer, exit.ReasonOf(err))
 		assert.Equal(t, No, result.Restorable)
+	})
+}
+
+func TestNoSkipAfterADifference(t *testing.T) {
+	inBubble(t, "recent", func(t *testing.T, w *world) {
+		w.Policy.MinAge = time.Hour
+		w.VotersDiffered = true
+		w.addSnapshot(time.Minute, clusterID, 1)
+
+		result := w.save()
+
+		assert.False(t, result.Skipped)
+		assert.Equal(t, keyhash.AllAgree, result.Comparison.Verdict)
 	})
 }
 
