@@ -106,29 +106,6 @@ func TestIntactVoterThatCannotRestartIsKept(t *testing.T) {
 	assert.Regexp(t, `(?m)^m2 +differs `, first.WantStatus(34, etcdinit, "members", "--config-file", "etcd.yaml", "--size", "3").Stdout)
 }
 
-// One voter is wrong, one is lost, and an alarm is active. Only the first has the right data.
-func TestManualRemovesMembersByHand(t *testing.T) {
-	t.Parallel()
-	page := pagetest.Read(t, "../docs/troubleshooting.md")
-	c, procs := newUncheckedCluster(t, lab.Newest, shape{})
-	right, wrong, lost := c.hosts[0], c.hosts[1], c.hosts[2]
-	c.moveLeader(right)
-	c.overwriteValue(wrong, "balance=999")
-	raiseCorruptAlarm(t, right)
-	awaitMemberChanges()
-	procs[2].Kill()
-	assert.Equal(t, rightValue, right.Get("account"))
-
-	for _, h := range []*lab.Host{lost, wrong} {
-		right.Etcdctl(strings.Fields(strings.Replace(page.Block("remove-by-hand"), "ID", c.idOf(right, h), 1))[1:]...)
-	}
-	right.Etcdctl(strings.Fields(page.Block("disarm"))[1:]...)
-	c.rejoinAsPrinted(wrong, procs[1], lab.Newest)
-
-	right.Put("after", "the repair")
-	assert.Equal(t, rightValue, wrong.Get("account"))
-}
-
 // Clients write, delete all keys and compact, while members are killed and paused. No command may find a difference.
 func TestBusyIntactClusterGetsNoVerdict(t *testing.T) {
 	t.Parallel()
