@@ -51,12 +51,14 @@ func TestManualRefreshesStaging(t *testing.T) {
 	staging.saveSnapshot()
 	steps := staging.read(copyPage + "#refresh-staging-from-production")
 
-	staging.unpack(production.run("cp "+production.saveSnapshot()+" production.db; tar -c production.db", production.members[0]), staging.members...)
+	archive := production.run("cp "+production.saveSnapshot()+" production.db; tar -c production.db", production.members[0])
+	staging.unpack(archive, staging.members...)
 	staging.run(steps.Block("place"), staging.members...)
 
 	restore := steps.Follow("recovery.md#the-cluster-has-bad-data")
 	request := func(cluster string) string {
-		commands := staging.fill(restore.Block("request"), "SNAPSHOT="+exampleLocation+"NAME.keep", steps.Inline("SNAPSHOT=/var/lib/etcd/production.db"))
+		setting := steps.Inline("SNAPSHOT=/var/lib/etcd/production.db")
+		commands := staging.fill(restore.Block("request"), "SNAPSHOT="+exampleLocation+"NAME.keep", setting)
 		return staging.fill(commands, "CLUSTER-ID", cluster)
 	}
 	production.wantRefusal(request(production.clusterID()), production.members[0])
