@@ -238,7 +238,7 @@ func TestReplaceRefusesInThePauseOfRollout(t *testing.T) {
 
 func TestReplaceRepairsPodThatBlocksRollout(t *testing.T) {
 	t.Parallel()
-	inEachRollout(t, 3, func(t *testing.T, w *world) {
+	inEachRollout(t, 3, func(_ *testing.T, w *world) {
 		w.SetVolumes(map[string]volume{"etcd-2": damagedVolume})
 		w.Change(func() { w.Set.Spec.Template.Annotations = map[string]string{"restartedAt": "now"} })
 		w.succeeds("replace etcd-2 --yes")

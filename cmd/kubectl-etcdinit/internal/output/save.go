@@ -3,6 +3,7 @@ package output
 import (
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // CorruptionSection is where the manual describes what to do if the members' data differs.
@@ -32,10 +33,11 @@ func (o Log) FailedOnlyForDifference() bool { return o.Status != 0 && o.Mentions
 // Difference reports whether a save has found that the members' data differs. member is the name of the only one that
 // differs from the majority, or "".
 func (o Log) Difference() (member string, found bool) {
-	text := o.Text
+	messages := []string{o.Text}
 	for _, entry := range o.Entries {
-		text += entry.Msg + "\n"
+		messages = append(messages, entry.Msg)
 	}
+	text := strings.Join(messages, "\n")
 	if match := regexp.MustCompile(`the data of (\S+)` + memberDiffers).FindStringSubmatch(text); match != nil {
 		return match[1], true
 	}
