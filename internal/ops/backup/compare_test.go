@@ -41,7 +41,8 @@ func TestSaveComparesTheVoters(t *testing.T) {
 		},
 		{
 			name:   "only the outvoted voter sends a snapshot",
-			change: func(w *world) { w.b.hash, w.a.stream, w.c.stream = 1, broken, broken }, source: "b", failure: "may have wrong data", keeps: true,
+			change: func(w *world) { w.b.hash, w.a.stream, w.c.stream = 1, broken, broken },
+			source: "b", failure: "may have wrong data", keeps: true,
 		},
 		{name: "a hash fails", change: func(w *world) { w.b.hash, w.c.hashErr = 1, down }, source: "b"},
 		{name: "a voter is down", change: func(w *world) { w.c.err = down }, source: "b"},
