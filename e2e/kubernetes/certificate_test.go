@@ -93,7 +93,7 @@ func createSharedCertificate(t testing.TB, ns string) *tls.Config {
 	for i := range 9 {
 		spec.DNSNames = append(spec.DNSNames, fmt.Sprintf("etcd-%d.etcd.%s.svc.cluster.local", i, ns))
 	}
-	spec.DNSNames = append(spec.DNSNames, "etcd-client."+ns+".svc.cluster.local", "localhost")
+	spec.DNSNames = append(spec.DNSNames, "etcd-client."+ns+".svc", "etcd-client."+ns+".svc.cluster.local", "localhost")
 	ca := certtest.NewCA(t, "etcd CA")
 	spec.createSecret(t, ns, ca)
 	config := ca.ClientConfig()
