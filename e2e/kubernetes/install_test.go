@@ -237,6 +237,47 @@ func TestReplaceCA(t *testing.T) {
 	assert.Equal(t, []string{"2379"}, i.openPorts(t, app))
 }
 
+// TestReplaceExpiredCA replaces a CA whose expiry was noticed when a restarted member could not connect.
+func TestReplaceExpiredCA(t *testing.T) {
+	inParallel(t, 3)
+	i := newInstallation(t, "expired-ca")
+	operations := read(t, operationsPage)
+	i.createTLSSecret(t)
+	i.saveValues(t, "")
+	i.paste(t, read(t, installPage).block(t, "helm"))
+	old := i.wantRunning(t)
+	out, err := zsh.paste(t, i.adapt(operations.block(t, "restart-all")))
+	require.Error(t, err, "all members were restarted although the CA is valid: %s", out)
+
+	i.paste(t, `cd etcd-secrets && openssl x509 -in ca.crt -key ca.key -days -1 -out expired.crt && mv expired.crt ca.crt &&
+openssl x509 -x509toreq -copy_extensions copyall -in tls.crt -key tls.key |
+  openssl x509 -req -copy_extensions copyall -CA ca.crt -CAkey ca.key -days -1 -out expired.crt && mv expired.crt tls.crt &&
+kubectl -n etcd create secret generic etcd-tls --from-file={ca.crt,tls.crt,tls.key} --dry-run=client -o json |
+  jq '{data}' | kubectl -n etcd patch secret etcd-tls --patch-file=/dev/stdin`)
+	deletePods(t, i.ns, "etcd-2")
+	eventually(t, 3*time.Minute, "etcd-2 cannot connect", func() error {
+		_, err := sh(t, "kubectl -n "+i.ns+" logs etcd-2 -c etcd | grep 'certificate has expired'")
+		return err
+	})
+
+	i.paste(t, read(t, "docs/operations.md").block(t, "new-ca"))
+	i.paste(t, operations.block(t, "trust-new-ca"))
+	i.paste(t, operations.block(t, "update-secret"))
+	before := pods(t, i.ns)
+	i.paste(t, operations.block(t, "restart-all"))
+	restarted(t, i.ns, before)
+	pause(t, 30*time.Second)
+
+	must(t, "kubectl -n %s delete secret app-tls", i.ns)
+	c := i.connect(t, i.issueClientCertificate(t)).inherit(old.client)
+	c.during(t, "removing the old CA", func() {
+		before := pods(t, i.ns)
+		i.paste(t, operations.block(t, "distrust-old-ca"))
+		i.paste(t, operations.block(t, "restart"))
+		restarted(t, i.ns, before)
+	}).noWriteFailed(t)
+}
+
 // TestStartWithoutBackups starts a first installation that hangs because of its backup PVC, by following its log.
 func TestStartWithoutBackups(t *testing.T) {
 	t.Parallel()
