@@ -82,6 +82,23 @@ func TestSaveFindsWrongData(t *testing.T) {
 	}
 }
 
+// The voter that stops may be the only intact one, so the difference must neither be forgotten nor cost a snapshot.
+func TestDifferenceOutlastsAStoppedVoter(t *testing.T) {
+	t.Parallel()
+	c, procs := newUncheckedCluster(t, lab.Newest, shape{})
+	first := c.hosts[0]
+	c.moveLeader(first)
+	c.overwriteValue(c.hosts[1], "balance=999")
+	save := c.saveArgs("backups", "--keep", "1", "--min-age", "1h", "--metrics-file", "saved.prom")
+	first.WantStatus(40, etcdinit, save...)
+
+	procs[1].Stop()
+
+	assert.Contains(t, first.WantStatus(40, etcdinit, save...).Stderr, "an earlier run found")
+	assert.Contains(t, first.Read("saved.prom"), votersDifferGauge+"1\n")
+	assert.Len(t, c.listSaved(first, "backups"), 2)
+}
+
 // With etcd's initial check, an intact voter cannot restart beside a corrupt one. The manual must get it back.
 func TestIntactVoterThatCannotRestartIsKept(t *testing.T) {
 	t.Parallel()

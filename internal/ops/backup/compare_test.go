@@ -17,7 +17,8 @@ import (
 )
 
 func TestSaveComparesTheVoters(t *testing.T) {
-	const unknown = "it is unknown whose is wrong"
+	const unknown, earlier = "it is unknown whose is wrong", "an earlier run found"
+	denied := &etcdclient.Error{Reason: etcdclient.Denied, What: "ask", Err: errors.New("permission denied")}
 	down := &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask", Err: errors.New("refused")}
 	broken := func(context.Context) io.Reader { return iotest.ErrReader(errors.New("connection reset")) }
 	for _, tt := range []struct {
@@ -46,6 +47,22 @@ func TestSaveComparesTheVoters(t *testing.T) {
 		},
 		{name: "a hash fails", change: func(w *world) { w.b.hash, w.c.hashErr = 1, down }, source: "b"},
 		{name: "a voter is down", change: func(w *world) { w.c.err = down }, source: "b"},
+		{
+			name:   "a voter is down after a difference",
+			change: func(w *world) { w.VotersDiffered, w.c.err = true, down }, source: "b", failure: earlier, keeps: true,
+		},
+		{
+			name:   "a hash fails after a difference",
+			change: func(w *world) { w.VotersDiffered, w.c.hashErr = true, down }, source: "b", failure: earlier, keeps: true,
+		},
+		{
+			name:   "a large database after a repair",
+			change: func(w *world) { w.VotersDiffered, w.c.status.DBSizeInUse = true, keyhash.SizeLimit+1 }, source: "b",
+		},
+		{
+			name:   "no permission to hash after a repair",
+			change: func(w *world) { w.VotersDiffered, w.c.hashErr = true, denied }, source: "b",
+		},
 	} {
 		inBubble(t, tt.name, func(t *testing.T, w *world) {
 			w.Policy.Keep = 1
