@@ -27,7 +27,7 @@ func TestTroubleshootingPage(t *testing.T) {
 
 	c.hosts[0].Put("key", "value")
 	var written string
-	for command := range strings.Lines(page.Block("new-revision")) {
+	for command := range strings.SplitSeq(page.Block("new-revision"), "&&") {
 		written = c.hosts[0].Etcdctl(strings.Fields(command)[1:]...)
 	}
 	revision := strconv.FormatInt(c.SameHash(c.hosts...), 10)
