@@ -373,6 +373,20 @@ stays_out() {
 	sh_on "$1" 'test -s /var/lib/etcd/member/snap/db'
 }
 
+# added_again N: a removed node rejoins the only remaining voter.
+added_again() {
+	local move first=${machines[0]}
+	on_page '[2-9]'
+	put after-the-removal
+	stop_pods "$1"
+	sh_on "$1" "sed -i 's|--initial-cluster=.*|--initial-cluster=$(peer_of "$first"),$(peer_of "$1")|' /etc/kubernetes/etcd.yaml"
+	move=$(block "$page" failed-upgrade | sed "s/^OTHER=[^ ]*/OTHER=192.0.2.$first/")
+	refused "$1" "$move" # A cluster of one can also be a node that has lost its disk.
+	sh_on "$1" "${move/'[2-9]'/1}"
+	until_ok 180 "the promotion of machine $1" on "$1" sh -c "etcdinit members | grep '2 of 2 voters'"
+	has after-the-removal
+}
+
 # lost_quorum: after a power cut, two nodes boot with new disks. The page's commands keep a write that no snapshot has.
 lost_quorum() {
 	local n old newest dry_run neighbour first=${machines[0]}
@@ -554,5 +568,6 @@ with_kubeadm() {
 	without_a_lost_node
 	step "$kind: restored without a lost node, after a boot without the API"
 	stays_out 42
-	step "$kind: a removed node stays out"
+	added_again 42
+	step "$kind: a removed node stays out until it is added again"
 }
