@@ -121,6 +121,8 @@ type resolver struct {
 	files *files
 	// mayUseHostLocation means that the command may use the host's location for snapshots.
 	mayUseHostLocation bool
+	// loadedByService contains the variables of etcdinit.env if this run is a packaged service, which loads that file.
+	loadedByService map[string]string
 }
 
 // Resolve returns the settings of a command. After an error, only Log may be called on the result.

@@ -19,8 +19,33 @@ func (f *File) readEnvFile(data []byte) error {
 	if err != nil {
 		return err
 	}
-	f.Variables = file.Variables
 	f.Warnings = file.Warnings
+	return f.assign(file.Variables)
+}
+
+// Override applies the etcd settings of an environment file that the unit loads after f. As in systemd, a later
+// assignment replaces an earlier one, even if it is empty. It does nothing unless f is an environment file.
+func (f *File) Override(later map[string]string) error {
+	if f.Form != EnvFile {
+		return nil
+	}
+	assignments := maps.Clone(f.assignments)
+	for name, value := range later {
+		if isEtcdVariable(name) || name == daemonArgs {
+			assignments[name] = value
+		}
+	}
+	if err := f.assign(assignments); err != nil {
+		return err
+	}
+	f.keepOnlyConfigFile()
+	return nil
+}
+
+// assign derives the variables from the assignments of an environment file.
+func (f *File) assign(assignments map[string]string) error {
+	f.assignments = assignments
+	f.Variables = maps.Clone(assignments)
 	args, err := shell.Split(strings.NewReplacer("\r", " ", "\n", " ").Replace(f.Variables[daemonArgs]))
 	if err == nil {
 		err = f.addEtcdFlags(args)

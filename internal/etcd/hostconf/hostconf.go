@@ -43,7 +43,8 @@ type File struct {
 	// Warnings are about parts of the file that could not be used. They contain no secret.
 	Warnings []string
 
-	blank bool // the file has no settings for etcd
+	blank       bool              // the file has no settings for etcd
+	assignments map[string]string // the lines of an environment file
 }
 
 // configFileVariable is etcd's variable for its configuration file.
