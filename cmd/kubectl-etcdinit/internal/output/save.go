@@ -15,16 +15,23 @@ const (
 	memberDiffers = " differs from the majority's"
 	// VotersDiffer is in the message if it is unknown whose data is wrong. etcdinit members then reports it for each voter.
 	VotersDiffer = "the voters' data differs"
+	// saveSkipped is in the error of a run that has compared the members, and was then skipped because of --min-age.
+	saveSkipped = "No new snapshot was saved"
 
-	// A save that fails for one of these reasons has stored its snapshot.
+	// A save that fails for one of these reasons has stored its snapshot, unless it was skipped.
 	reasonVotersDiffer  = "backup-voters-differ"
 	reasonNotRestorable = "backup-not-restorable"
 	reasonNotChecked    = "backup-not-checked"
+	reasonNotPruned     = "backup-not-pruned"
 )
 
 // HasStoredSnapshot reports whether a save that has failed is known to have stored its snapshot first.
 func (o Log) HasStoredSnapshot() bool {
-	return slices.ContainsFunc([]string{reasonVotersDiffer, reasonNotRestorable, reasonNotChecked}, o.Mentions)
+	isSkipped := func(e Entry) bool { return strings.Contains(strings.Join(e.Details, "\n"), saveSkipped) }
+	if o.Mentions(saveSkipped) || slices.ContainsFunc(o.Entries, isSkipped) {
+		return false
+	}
+	return slices.ContainsFunc([]string{reasonVotersDiffer, reasonNotRestorable, reasonNotChecked, reasonNotPruned}, o.Mentions)
 }
 
 // FailedOnlyForDifference reports whether a save has done its work, and has then failed because the members' data differs.
