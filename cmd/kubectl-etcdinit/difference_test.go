@@ -50,6 +50,31 @@ func TestFailedBackupLeadsToRepair(t *testing.T) {
 	})
 }
 
+func TestStatusAdvisesOnDifferenceWhilePodIsDown(t *testing.T) {
+	t.Parallel()
+	for down, advice := range map[string]string{
+		"etcd-1": "First check your keys in another pod.",
+		"etcd-2": "Otherwise bring back the other pods, and check your keys there.",
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.diverge("etcd-1")
+			w.powerOff(down)
+			assert.Contains(t, w.succeeds("status"), advice+" If they are right, repair etcd-1:\n  kubectl etcdinit replace etcd-1 -n db\n")
+		})
+	}
+}
+
+func TestStatusShowsSnapshotWhosePruningHasFailed(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.Locked(func() { w.PruningFails = true })
+		w.Change(w.RunBackup)
+		text := w.succeeds("status")
+		assert.Contains(t, text, "saved its last snapshot 30s ago")
+		assert.Contains(t, text, savedButFailed)
+	})
+}
+
 func TestBackupWithoutVerdictOffersNoRepair(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {

@@ -120,7 +120,10 @@ func TestCancelAfterKill(t *testing.T) {
 					if !hasNewCluster {
 						assert.EqualValues(t, clusterRevision, w.RevisionOf(oldCluster))
 						assert.NotContains(t, text, "too late")
-						assert.Equal(t, hadTask, strings.Contains(text, dataRemains))
+						// If most members commit while cancel waits for a terminating pod, no quorum can report the cluster's ID.
+						isUnknown := w.ServingCluster() == "" && strings.Count(text, "refused: rebirth-unfinished") >= 2 &&
+							strings.Contains(text, "Cannot check whether the members had already replaced their data")
+						assert.Equal(t, hadTask, strings.Contains(text, dataRemains) || isUnknown)
 					} else if hadTask {
 						assert.Contains(t, text, "too late")
 					}

@@ -28,7 +28,8 @@ func addDefragCronJob(w *world) {
 func TestStatusOfHealthyCluster(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
-		assert.Contains(t, w.succeeds("status"), "The CronJob etcd-backup has not saved a snapshot yet.")
+		assert.Contains(t, w.succeeds("status"),
+			"The CronJob etcd-backup has not completed a run yet. To see which snapshots exist:\n  kubectl etcdinit snapshot list -n db\n")
 		w.Locked(func() { addDefragCronJob(w) })
 		w.Locked(w.RunBackup)
 		time.Sleep(23 * time.Minute)
@@ -36,9 +37,9 @@ func TestStatusOfHealthyCluster(t *testing.T) {
 		assert.False(t, r.wasInterrupted, "status must only read")
 		assert.Equal(t, `StatefulSet etcd in the namespace db, context production
 
-etcd-0  ready  leader    etcd 3.6.0  database 100.0 MiB of 2.0 GiB (4%)
-etcd-1  ready  follower  etcd 3.6.0  database 100.0 MiB of 2.0 GiB (4%)
-etcd-2  ready  follower  etcd 3.6.0  database 100.0 MiB of 2.0 GiB (4%)
+etcd-0  ready  leader    etcd 3.6.0  database 100 MiB of 2 GiB (4%)  60 MiB in use  on node-etcd-0
+etcd-1  ready  follower  etcd 3.6.0  database 100 MiB of 2 GiB (4%)  60 MiB in use  on node-etcd-1
+etcd-2  ready  follower  etcd 3.6.0  database 100 MiB of 2 GiB (4%)  60 MiB in use  on node-etcd-2
 
 The CronJob etcd-backup saved its last snapshot 23m ago, at 2000-01-01T00:00:30Z.
 
@@ -55,6 +56,19 @@ func TestStatusShowsEachRole(t *testing.T) {
 		w.loseQuorum()
 		assert.Regexp(t, `etcd-0 .* no leader  `, w.succeeds("status"))
 	})
+}
+
+func TestStatusCallsNoLearnerAFollower(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"3.4.37", "3.5.21"} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.Change(func() { w.EtcdVersion, w.Volumes["etcd-2"].IsLearner = version, true })
+			text := w.succeeds("status")
+			assert.Contains(t, text, "etcd-0  ready  leader  etcd "+version)
+			assert.Regexp(t, `etcd-2 .* etcd `+version, text)
+			assert.NotContains(t, text, "follower")
+		})
+	}
 }
 
 func TestPrintedCommandFreesTheQuota(t *testing.T) {
@@ -74,7 +88,7 @@ func TestPrintedCommandFreesTheQuota(t *testing.T) {
 				w.Locked(func() { test.setUp(w) })
 				w.fillQuota()
 				text := w.succeeds("status")
-				assert.Contains(t, text, "database 2.0 GiB of 2.0 GiB (99%)")
+				assert.Contains(t, text, "database 2 GiB of 2 GiB (99%)")
 				assert.Contains(t, text, quotaIsFull)
 				assert.Contains(t, text, compactCommand)
 				assert.NotRegexp(t, `etcdinit (restore|recover)`, text)
@@ -158,12 +172,13 @@ func TestStatusWithoutMetrics(t *testing.T) {
 		t.Run(cause, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				var u user
+				w.Locked(w.RunBackup)
 				w.Locked(func() { setUp(w, &u) })
 				began := time.Now()
 				r := w.runAs(u, "status")
 				assert.NoError(t, r.err)
 				assert.Less(t, time.Since(began), time.Second, "by the simulated clock")
-				assert.Contains(t, r.text, "etcd-1  ready\netcd-2  ready\n")
+				assert.Contains(t, r.text, "etcd-1  ready  on node-etcd-1\netcd-2  ready  on node-etcd-2\n")
 				assert.Contains(t, r.text, "All pods are ready.\nCannot read etcd's metrics and alarms: "+cause+".\nIf writes fail")
 				assert.NotRegexp(t, `Warning|kubectl etcdinit`, r.text)
 			})
@@ -185,7 +200,7 @@ func TestMetricsDoNotDelayStatusOnSlowConnection(t *testing.T) {
 		text, withMetrics := timeStatus(w.RoundTrip)
 		assert.Contains(t, text, "etcd-2  ready  follower")
 		text, withFirewall := timeStatus(w.dropping("etcd-2:2381"))
-		assert.Contains(t, text, "etcd-2  ready  cannot read its metrics: port 2381 did not answer in time")
+		assert.Contains(t, text, "etcd-2  ready  cannot read its metrics: port 2381 did not answer in time\n        on node-etcd-2\n")
 		assert.Equal(t, withMetrics, withFirewall, "by the simulated clock")
 	})
 }

@@ -101,7 +101,7 @@ func TestRecoverBeforeTheFirstProbe(t *testing.T) {
 func TestLastRolloutOutlastsTheDNSCache(t *testing.T) {
 	t.Parallel()
 	withCache := func(w *world) {
-		w.Locked(func() { w.CachesAddresses, w.Set.Spec.MinReadySeconds, w.original.MinReadySeconds = true, 0, 0 })
+		w.Locked(func() { w.CachesAddresses = true })
 	}
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
 		withCache(w)

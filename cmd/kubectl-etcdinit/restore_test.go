@@ -287,6 +287,7 @@ func TestRestoreToEmptyVolumesCanChangeItsSnapshot(t *testing.T) {
 func TestRestoreChecksOnLastPodDuringEarlierRollout(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
+		w.useMinReadySeconds()
 		w.loseQuorum()
 		w.succeeds("recover --yes")
 		time.Sleep(6 * time.Second)

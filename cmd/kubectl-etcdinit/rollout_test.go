@@ -25,11 +25,21 @@ func inEachRollout(t *testing.T, members int32, test func(*testing.T, *world)) {
 // delayReadiness gives the pods the delay that the chart sets for etcd 3.4 and for older images.
 func (w *world) delayReadiness() {
 	w.Change(func() {
-		w.Set.Spec.MinReadySeconds = 0
 		w.Set.Spec.Template.Spec.Containers[0].ReadinessProbe = &core.Probe{InitialDelaySeconds: 30}
 		w.original = *w.Set.Spec.DeepCopy()
 	})
 	w.wantNoOutage()
+}
+
+// useMinReadySeconds makes the StatefulSet pause as a user's own may: with minReadySeconds, and without the preStop hook.
+func (w *world) useMinReadySeconds() {
+	w.Change(func() {
+		w.Set.Spec.MinReadySeconds = 10
+		w.Set.Spec.Template.Spec.Containers[0].Lifecycle = nil
+		w.original = *w.Set.Spec.DeepCopy()
+	})
+	w.wantNoOutage()
+	w.Change(func() {})
 }
 
 // wantNoOutage checks that the cluster serves throughout the rollout that has just begun.
@@ -225,12 +235,14 @@ func TestReplaceRefusesInThePauseOfRollout(t *testing.T) {
 	t.Parallel()
 	const refusal = "a rollout has yet to restart etcd-1. Nothing was changed\n\nhint: wait for it with kubectl rollout status"
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.useMinReadySeconds()
 		w.pauseRollout()
 		assert.Contains(t, w.fails("replace etcd-0 --yes"), refusal)
 		w.wantNoOutage()
 		w.succeeds("replace etcd-0 --yes")
 	})
 	inEachRollout(t, 3, func(t *testing.T, w *world) {
+		w.useMinReadySeconds()
 		assert.ErrorContains(t, w.runAs(user{answers: []string{"yes"}, beforeAnswer: w.pauseRollout}, "replace etcd-0").err, refusal)
 		assert.Empty(t, w.EventsLike("delete PVC"))
 	})
@@ -250,6 +262,7 @@ func TestStatusInThePauseOfRollout(t *testing.T) {
 	t.Parallel()
 	const rollsOut, isRecent = "A rollout has yet to restart", "Wait for 10 seconds (minReadySeconds)"
 	inWorld(t, func(t *testing.T, w *world) {
+		w.useMinReadySeconds()
 		w.pauseRollout()
 		assert.Contains(t, w.succeeds("status"), rollsOut+" etcd-0, etcd-1. To wait for it:\n  kubectl rollout status statefulset/etcd -n db")
 		w.wantNoOutage()
@@ -259,5 +272,41 @@ func TestStatusInThePauseOfRollout(t *testing.T) {
 		text := w.succeeds("status")
 		assert.NotContains(t, text, rollsOut)
 		assert.NotContains(t, text, isRecent)
+	})
+}
+
+func TestSleepingPodIsNotReady(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.Locked(func() { w.DeletePod(w.Pods["etcd-2"]) })
+		time.Sleep(5 * time.Second)
+		w.Locked(func() { require.EqualValues(t, 3, w.Set.Status.AvailableReplicas) })
+
+		text := w.succeeds("status")
+		assert.Contains(t, text, "etcd-2  the pod is terminating\n")
+		assert.Contains(t, text, "etcd-2 is restarting. Check again in a minute")
+		w.Change(func() {})
+
+		deleteOther := func() { w.Locked(func() { w.DeletePod(w.Pods["etcd-2"]) }) }
+		err := w.runAs(user{answers: []string{"yes"}, beforeAnswer: deleteOther}, "replace etcd-0").err
+		assert.ErrorContains(t, err, "etcd-2 is restarting")
+		assert.Empty(t, w.EventsLike("delete PVC"))
+	})
+}
+
+// Kubernetes 1.37 would restart etcd-1 at once, because it is not available yet.
+func TestCancelDoesNotCountSleepingPodAsAvailable(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		const minReady = 5 * time.Minute
+		w.SetVolumes(map[string]volume{"etcd-1": cordonedVolume, "etcd-2": cordonedVolume})
+		w.fails("recover --yes")
+		w.Change(func() { w.Volumes["etcd-2"].HasNoNode, w.Set.Spec.MinReadySeconds = false, int32(minReady.Seconds()) })
+		time.Sleep(minReady)
+		w.Change(func() { w.Volumes["etcd-1"].HasNoNode = false })
+
+		time.AfterFunc(time.Minute, func() { w.Locked(func() { w.DeletePod(w.Pods["etcd-2"]) }) })
+		assert.Contains(t, w.runAs(user{patience: 2 * time.Minute}, "cancel").text, "waiting for minReadySeconds")
+		assert.Empty(t, w.EventsLike("template"))
 	})
 }

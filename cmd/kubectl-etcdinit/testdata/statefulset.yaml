@@ -1,11 +1,11 @@
 metadata: {name: etcd, namespace: db, uid: uid-0, generation: 1}
 spec:
   podManagementPolicy: Parallel
-  minReadySeconds: 10
   selector: {matchLabels: {app: etcd}}
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   template:
     spec:
+      terminationGracePeriodSeconds: 40
       initContainers:
       - name: etcdinit
         image: example.org/etcdinit:v1.16.0
@@ -17,6 +17,7 @@ spec:
       - name: etcd
         image: example.org/etcd:v3.6.0
         command: [/bin/etcd, --config-file=/run/etcd.yaml]
+        lifecycle: {preStop: {sleep: {seconds: 10}}}
         ports: [{name: metrics, containerPort: 2381}]
         securityContext: {runAsUser: 1000, allowPrivilegeEscalation: false}
   volumeClaimTemplates:

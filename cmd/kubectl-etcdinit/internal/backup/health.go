@@ -34,15 +34,16 @@ func isSuspended(b *podspec.BackupJob) bool {
 
 // LastSnapshot says when the CronJob has last saved a snapshot. It returns "" if a failed run may have saved a later one.
 // f may be nil.
-func LastSnapshot(b *podspec.BackupJob, f *Failure) string {
+func LastSnapshot(c *kube.Cluster, b *podspec.BackupJob, f *Failure) string {
 	saved := cmp.Or(b.CronJob.Status.LastSuccessfulTime, &meta.Time{}).Time
 	switch {
 	case f != nil && f.log.HasStoredSnapshot():
 		saved = f.ended
 	case f != nil, hasFailed(b):
 		return ""
-	case saved.IsZero():
-		return "The CronJob " + b.CronJob.Name + " has not saved a snapshot yet."
+	case saved.IsZero(): // The location may still contain snapshots of snapshot save, or of an earlier installation.
+		return "The CronJob " + b.CronJob.Name + " has not completed a run yet. To see which snapshots exist:\n  " +
+			c.CommandLine("snapshot", "list")
 	}
 	age := duration.HumanDuration(max(time.Since(saved), 0))
 	return "The CronJob " + b.CronJob.Name + " saved its last snapshot " + age + " ago, at " + formatTime(saved) + "."

@@ -18,10 +18,17 @@ type Metrics struct {
 	Version                        string
 	IsLeader, IsLearner, HasLeader bool
 	Size, Quota                    int64 // of the database, in bytes; Quota is not positive if there is none
+	SizeInUse                      int64 // the part of Size that a defragmentation would keep
 
 	// KnowsAlarms is set if /health has reported no alarm, or has named one. etcd 3.4 does not say why it is unhealthy.
 	KnowsAlarms bool
 	alarm       string
+}
+
+// KnowsIfLearner reports whether IsLearner is set for every learner. Before 3.6, etcd sets its gauge only when it applies
+// its own addition from the log, which a learner that has received a copy of the database never does.
+func (m Metrics) KnowsIfLearner() bool {
+	return !strings.HasPrefix(m.Version, "3.4.") && !strings.HasPrefix(m.Version, "3.5.")
 }
 
 // IsQuotaFull reports whether the cluster refuses writes for lack of space. The alarm remains after the database has shrunk.
@@ -61,6 +68,7 @@ func parseMetrics(text string) (Metrics, error) {
 		IsLeader: gauge("etcd_server_is_leader") == 1, IsLearner: gauge("etcd_server_is_learner") == 1,
 		HasLeader: gauge("etcd_server_has_leader") == 1,
 		Size:      gauge("etcd_mvcc_db_total_size_in_bytes"), Quota: gauge("etcd_server_quota_backend_bytes"),
+		SizeInUse: gauge("etcd_mvcc_db_total_size_in_use_in_bytes"),
 	}
 	if !isComplete {
 		return Metrics{}, errors.New("the port does not serve etcd's metrics")

@@ -23,7 +23,7 @@ func TestParseMetrics(t *testing.T) {
 	t.Parallel()
 	m, err := parseMetrics(leadersMetrics)
 	require.NoError(t, err)
-	assert.Equal(t, Metrics{Version: "3.6.18", IsLeader: true, HasLeader: true, Size: 20480, Quota: 2 << 30}, m)
+	assert.Equal(t, Metrics{Version: "3.6.18", IsLeader: true, HasLeader: true, Size: 20480, SizeInUse: 16384, Quota: 2 << 30}, m)
 
 	for name, text := range map[string]string{
 		"another program":       "<html>",

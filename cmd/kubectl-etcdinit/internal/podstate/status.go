@@ -27,7 +27,13 @@ func Condition(p *core.Pod, kind core.PodConditionType) core.PodCondition {
 
 // IsReady reports whether the pod is ready, and is not being deleted.
 func IsReady(p *core.Pod) bool {
-	return IsLive(p) && Condition(p, core.PodReady).Status == core.ConditionTrue
+	return IsLive(p) && HasReadyCondition(p)
+}
+
+// HasReadyCondition reports whether the StatefulSet's status counts the pod as ready. Unlike IsReady, that includes a
+// terminating pod, which keeps the condition while its preStop hook runs.
+func HasReadyCondition(p *core.Pod) bool {
+	return Condition(p, core.PodReady).Status == core.ConditionTrue
 }
 
 // IsUnschedulable reports whether the scheduler has found no node for the pod.

@@ -3,10 +3,14 @@ package status
 import (
 	"context"
 	"errors"
+	"slices"
+
+	core "k8s.io/api/core/v1"
 
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/kube"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/output"
+	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
 // alarmSteps says how to end a CORRUPT alarm. It returns nil if there is none, and adds no container unless a member
@@ -48,7 +52,25 @@ func alarmSteps(ctx context.Context, c *kube.Cluster, isReported bool) []string 
 // differenceSteps says how to repair the only pod whose data differs.
 func differenceSteps(c *kube.Cluster, pod string) []string {
 	return []string{
-		"The data of " + pod + " differs from that of a majority, which can be wrong too.",
+		differenceFinding(pod),
 		"First check your keys in another pod. If they are right, repair " + pod + ":\n  " + c.CommandLine("replace", pod),
 	}
+}
+
+// backupDifferenceSteps is differenceSteps for the verdict of a backup. Another pod may have gone down since then,
+// and the repair needs the other members.
+func backupDifferenceSteps(c *kube.Cluster, pod string) []string {
+	if !slices.ContainsFunc(c.PodsExcept(pod), func(p *core.Pod) bool { return !podstate.IsReady(p) }) {
+		return differenceSteps(c, pod)
+	}
+	return []string{
+		differenceFinding(pod),
+		"If another pod's volume is lost, first see " + output.CorruptionSection + ".",
+		"Otherwise bring back the other pods, and check your keys there. If they are right, repair " + pod + ":\n  " +
+			c.CommandLine("replace", pod),
+	}
+}
+
+func differenceFinding(pod string) string {
+	return "The data of " + pod + " differs from that of a majority, which can be wrong too."
 }

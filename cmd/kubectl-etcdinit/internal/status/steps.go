@@ -12,6 +12,7 @@ import (
 // podFacts are what status shows of a pod, and what the next step depends on.
 type podFacts struct {
 	name            string
+	node            string // "" unless it is scheduled
 	description     string
 	state           podstate.State
 	needsCancel     bool

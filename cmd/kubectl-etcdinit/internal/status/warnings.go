@@ -77,7 +77,7 @@ func (p *preparedness) checkBackups(ctx context.Context, c *kube.Cluster) {
 		return
 	}
 	failure := backup.LatestFailure(ctx, c, b)
-	p.lastSnapshot, p.differingPod = backup.LastSnapshot(b, failure), failure.DifferingPod(c.Pods)
+	p.lastSnapshot, p.differingPod = backup.LastSnapshot(c, b, failure), failure.DifferingPod(c.Pods)
 	warn(backup.HealthWarnings(ctx, c, b, failure)...)
 	warn(podspec.SnapshotOwnerWarnings(&c.Set.Spec.Template.Spec, c.Starter, b)...)
 	err = backup.CheckSharedClaims(ctx, c, b)
