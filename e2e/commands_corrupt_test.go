@@ -151,11 +151,17 @@ func newCheckedCluster(t *testing.T, version string, tls bool) (*cluster, []*lab
 // repeats that until the member's hash changes, because etcd may not have written the value yet.
 func (c *cluster) overwriteValue(h *lab.Host, wrong string) {
 	c.t.Helper()
+	c.overwrite(h, rightValue, wrong)
+}
+
+// overwrite replaces bytes in the keys of a running member.
+func (c *cluster) overwrite(h *lab.Host, right, wrong string) {
+	c.t.Helper()
 	db, err := os.OpenFile(h.Path("data/member/snap/db"), os.O_WRONLY, 0)
 	require.NoError(c.t, err)
 	before := h.Etcdctl("endpoint", "hashkv")
 	c.Eventually("a wrong value on "+h.Name, time.Minute, func() error {
-		for _, at := range regexp.MustCompile(rightValue).FindAllStringIndex(h.Read("data/member/snap/db"), -1) {
+		for _, at := range regexp.MustCompile(regexp.QuoteMeta(right)).FindAllStringIndex(h.Read("data/member/snap/db"), -1) {
 			if _, err := db.WriteAt([]byte(wrong), int64(at[0])); err != nil {
 				return err
 			}
@@ -233,7 +239,12 @@ func TestCorruptHintsShowTheHashes(t *testing.T) {
 // raiseCorruptAlarm raises the alarm as etcd's periodic check does. etcdctl has no command for that.
 func raiseCorruptAlarm(t *testing.T, h *lab.Host) {
 	t.Helper()
-	request := fmt.Sprintf(`{"action":"ACTIVATE","memberID":"%d","alarm":"CORRUPT"}`, h.Members()[0].ID)
+	raiseAlarm(t, h, "CORRUPT", h.Members()[0].ID)
+}
+
+func raiseAlarm(t *testing.T, h *lab.Host, kind string, member uint64) {
+	t.Helper()
+	request := fmt.Sprintf(`{"action":"ACTIVATE","memberID":"%d","alarm":%q}`, member, kind)
 	resp, err := post(t.Context(), h.HTTP(nil), h.Endpoint()+"/v3/maintenance/alarm", request)
 	require.NoError(t, err)
 	defer resp.Body.Close()

@@ -25,3 +25,10 @@ func TestHintToSaveFollowsOnlyARepair(t *testing.T) {
 	assert.NotContains(t, removalText(&removal.Result{Differed: true, DryRun: true}, true /* complete */), hint)
 	assert.NotContains(t, removalText(&removal.Result{}, true /* complete */), hint)
 }
+
+func TestRemovalTextNamesARemainingAlarm(t *testing.T) {
+	t.Parallel()
+	const hint = "run etcdinit defrag --compact"
+	assert.Contains(t, removalText(&removal.Result{Full: true}, true /* complete */), hint)
+	assert.NotContains(t, removalText(&removal.Result{Differed: true}, true /* complete */), hint)
+}

@@ -29,6 +29,9 @@ func (c *Client) Defragment(ctx context.Context, m Member) error {
 	return failure("defragment "+m.Name, err)
 }
 
+// ErrFutureRevision means that a member has not reached the revision of a compaction.
+var ErrFutureRevision = rpctypes.ErrFutureRev
+
 // Compact discards the cluster's history before a revision, and returns when this member has removed
 // it from its database. etcd also waits for that if the revision is already compacted.
 func (c *Client) Compact(ctx context.Context, m Member, revision int64) error {
@@ -37,8 +40,11 @@ func (c *Client) Compact(ctx context.Context, m Member, revision int64) error {
 		return err
 	}
 	_, err = etcdserverpb.NewKVClient(conn).Compact(ctx, &etcdserverpb.CompactionRequest{Revision: revision, Physical: true})
-	if errors.Is(etcdError(err), rpctypes.ErrCompacted) {
+	switch known := etcdError(err); {
+	case errors.Is(known, rpctypes.ErrCompacted):
 		return nil
+	case errors.Is(known, ErrFutureRevision):
+		err = known
 	}
 	return failure("compact the history on "+m.Name, err)
 }

@@ -1,7 +1,6 @@
 package fixcmd
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -11,22 +10,21 @@ import (
 // Repair returns the hints and the command that replace the one voter whose data differs. effect completes the clause
 // "remove it, which".
 func (c Commands) Repair(voters []etcdclient.Health, differing etcdclient.Member, effect string) (hints, commands []string) {
-	name := func(m etcdclient.Member) string { return cmp.Or(m.Name, m.ID.String()) }
 	var majority, endpoints []string
 	for _, v := range voters {
 		if v.Member.ID != differing.ID {
-			majority = append(majority, name(v.Member))
+			majority = append(majority, etcdclient.NameOrID(v.Member))
 			endpoints = append(endpoints, v.Status.Endpoint)
 		}
 	}
 	check := "check your keys on " + strings.Join(majority, ", ") + ": a member that was copied from a wrong one has the same hash"
 	if c.Pod { // A pod's command for a removal is etcdctl's, which neither compares the data nor clears an alarm.
 		return []string{
-			check, "if they are right, run kubectl etcdinit replace for the pod of " + name(differing) +
+			check, "if they are right, run kubectl etcdinit replace for the pod of " + etcdclient.NameOrID(differing) +
 				", or etcdinit members remove " + differing.ID.String(),
 		}, nil
 	}
 	slices.Sort(endpoints)
-	return []string{check, "if they are right, remove " + name(differing) + ", which " + effect + ":"},
+	return []string{check, "if they are right, remove " + etcdclient.NameOrID(differing) + ", which " + effect + ":"},
 		[]string{c.Remove(slices.Compact(endpoints), differing.ID.String())}
 }

@@ -3,7 +3,6 @@ package promotion
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -36,21 +35,46 @@ func (f *failingLearner) Status(ctx context.Context, endpoint string) (etcdclien
 	return s, err
 }
 
-// TestLearnerFailsDuringComparison lets the learner pass the gate, and fail at one of the next requests.
+// TestLearnerFailsDuringComparison lets the learner pass the gate, and fail at the next request.
 // That proves nothing about its keys.
 func TestLearnerFailsDuringComparison(t *testing.T) {
-	for _, answers := range []int{1, 2} {
-		t.Run(fmt.Sprint("answers=", answers), func(t *testing.T) {
+	f := clustertest.New()
+	cluster := &failingLearner{Fake: f, answers: 1}
+	_, err := run(t.Context(), t, f, 30*time.Second, func(o *Options) {
+		o.Wait = false
+		o.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return cluster, nil }
+	})
+	exittest.WantRefusal(t, err, exit.Disagree, string(exit.ReasonNotYet), "compare the keys", "connection reset")
+	if f.Promoted || len(f.Removed) > 0 {
+		t.Errorf("promoted: %t, removed: %v; want no change", f.Promoted, f.Removed)
+	}
+}
+
+// oneFailure is a cluster in which one request for a status fails.
+type oneFailure struct {
+	*clustertest.Fake
+	before int // how many requests succeed first
+}
+
+func (f *oneFailure) StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
+	if f.before--; f.before == -1 {
+		return etcdclient.Status{}, errors.New("connection reset")
+	}
+	return f.Fake.StatusOf(ctx, m)
+}
+
+// A voter lacks the newest write, so the hashes at its revision are equal.
+func TestOneFailedStatusHidesNoConflict(t *testing.T) {
+	for before := range 12 {
+		synctest.Test(t, func(t *testing.T) {
 			f := clustertest.New()
-			cluster := &failingLearner{f, answers}
+			f.Set(2, func(s *etcdclient.Status) { s.Revision-- })
+			cluster := &oneFailure{Fake: f, before: before}
 			_, err := run(t.Context(), t, f, 30*time.Second, func(o *Options) {
-				o.Wait = false
+				fakeClock()(o)
 				o.Connect = func([]string, etcdclient.DialFunc) (etcdclient.Cluster, error) { return cluster, nil }
 			})
-			exittest.WantRefusal(t, err, exit.Disagree, string(exit.ReasonNotYet), "compare the keys", "connection reset")
-			if f.Promoted || len(f.Removed) > 0 {
-				t.Errorf("promoted: %t, removed: %v; want no change", f.Promoted, f.Removed)
-			}
+			assert.Equal(t, exit.ReasonVotersDiffer, exit.ReasonOf(err), "request %d", before)
 		})
 	}
 }

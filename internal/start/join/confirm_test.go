@@ -1,6 +1,7 @@
 package join
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,24 @@ func TestTrafficAfterTheLastPollPreventsRemoval(t *testing.T) {
 				assert.True(t, poll().GraceElapsed)
 			})
 		})
+	}
+}
+
+func TestMixedSchemesAreNamedAsTheCause(t *testing.T) {
+	for _, mixed := range []bool{false, true} {
+		a, f := lostVoter(t)
+		f.Agreeing = 1
+		if mixed {
+			f.Listed.Members[0].ClientURLs = []string{"https://a:2379"}
+		}
+		a.poll(t)
+
+		confirmed, err := a.ConfirmOwnEntry(t.Context(), a.in)
+
+		require.NoError(t, err)
+		assert.False(t, confirmed)
+		require.ErrorContains(t, a.ChangeErr, "1 members list it as before, 2 must")
+		assert.Equal(t, mixed, strings.Contains(a.ChangeErr.Error(), "add an https client URL to b"), a.ChangeErr)
 	}
 }
 
