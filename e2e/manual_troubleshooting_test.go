@@ -51,6 +51,19 @@ func TestTroubleshootingPage(t *testing.T) {
 	}
 }
 
+func TestManualSetsUpEtcdctlForKubeadm(t *testing.T) {
+	t.Parallel()
+	c, _ := newUncheckedCluster(t, lab.Newest, shape{tls: true})
+	h := c.hosts[0]
+	h.Write("kubeadm/ca.crt", h.Read("pki/ca.crt"))
+	h.Write("kubeadm/healthcheck-client.crt", h.Read("pki/member.crt"))
+	h.Write("kubeadm/healthcheck-client.key", h.Read("pki/member.key"))
+	setup := pagetest.Read(t, "../docs/troubleshooting.md").Block("kubeadm-etcdctl")
+	setup = strings.Replace(setup, "/etc/kubernetes/pki/etcd", c.Home+"/kubeadm", 1)
+
+	assert.Contains(t, h.MustRun("/bin/sh", "-c", c.path(lab.Newest)+setup+"\netcdctl --endpoints "+h.Endpoint()+" get account"), rightValue)
+}
+
 // One voter is wrong, one is lost, and an alarm is active. Only the first has the right data.
 func TestManualRemovesMembersByHand(t *testing.T) {
 	t.Parallel()

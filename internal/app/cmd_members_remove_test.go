@@ -8,12 +8,12 @@ import (
 	"github.com/etcdinit/etcdinit/internal/ops/removal"
 )
 
-// The command cannot know the removed node's --if-running, so it must not promise a refusal.
+// The command cannot know the removed node's --if-running or discovery source, so it must promise neither outcome.
 func TestHintAfterAClearedAlarm(t *testing.T) {
 	t.Parallel()
 	text := removalText(&removal.Result{AlarmCleared: true}, true /* complete */)
 
-	assert.Contains(t, text, "depending on --if-running")
+	assert.Contains(t, text, "either rejoins, or prints the commands to run")
 	assert.NotContains(t, text, "refuses")
 }
 
