@@ -42,3 +42,27 @@ func TestChartLetsUsersListTheirOwnEmptyDirs(t *testing.T) {
 		assert.Equal(t, "resolved,cache", get(all["StatefulSet etcd/etcd"], "spec", "template", "metadata", "annotations", evictableVolumes), key)
 	}
 }
+
+// The budget stops Cluster Autoscaler, because a different pod template would restart the member at each scaling.
+func TestOnlyMemberIsNotEvicted(t *testing.T) {
+	t.Parallel()
+	const budget, statefulSet = "PodDisruptionBudget etcd/etcd", "StatefulSet etcd/etcd"
+	one, three := chart(t, "--set", "members=1"), chart(t)
+	expect(t, one[budget], map[string]string{"spec/maxUnavailable": "0"})
+	expect(t, three[budget], map[string]string{"spec/maxUnavailable": "1"})
+	assert.Equal(t, at(three[statefulSet], "spec/template"), at(one[statefulSet], "spec/template"))
+
+	expect(t, kustomize(t, "kubernetes/overlays/members-1")[budget], map[string]string{"spec/maxUnavailable": "0"})
+	expect(t, kustomize(t, "kubernetes/base")[budget], map[string]string{"spec/maxUnavailable": "1"})
+}
+
+// expectPause checks the seconds of the preStop sleep and of the readiness delay. etcd must keep 30 seconds to shut down.
+func expectPause(t *testing.T, workload object, sleep, probeDelay string) {
+	t.Helper()
+	expect(t, workload, map[string]string{"spec/minReadySeconds": "null"})
+	expect(t, podSpec(workload), map[string]string{
+		"containers/etcd/lifecycle/preStop/sleep/seconds":    sleep,
+		"containers/etcd/readinessProbe/initialDelaySeconds": probeDelay,
+		"terminationGracePeriodSeconds":                      map[string]string{"10": "40", "null": "30"}[sleep],
+	})
+}

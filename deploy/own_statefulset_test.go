@@ -47,8 +47,17 @@ func TestOwnStatefulSetPausesARollout(t *testing.T) {
 	t.Parallel()
 	guide := parse(t, pagetest.Read(t, "../docs/add-to-statefulset.md").Block("init-container")).(object)
 	for _, set := range []object{guide, manifestObject(t, "example.yaml", "StatefulSet")} {
-		expect(t, set, map[string]string{"spec/minReadySeconds": "10"})
+		expectPause(t, set, "10", "null")
 	}
+}
+
+// The API server rejects a hook with two handlers.
+func TestOwnStatefulSetLosesItsOwnHook(t *testing.T) {
+	t.Parallel()
+	const manifest = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: etcd, namespace: own}, spec: {template: {spec: {
+  containers: [{name: etcd, lifecycle: {preStop: {exec: {command: [remove-member]}}}}]}}}}`
+	all := patched(t, manifest, pagetest.Read(t, "../docs/add-to-statefulset.md").Block("init-container"))
+	expect(t, podSpec(all["StatefulSet own/etcd"]), map[string]string{"containers/etcd/lifecycle/preStop": "{sleep: {seconds: 10}}"})
 }
 
 // The kubectl plugin requires a partition of 0, and rollout status rejects OnDelete. A running StatefulSet keeps its

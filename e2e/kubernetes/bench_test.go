@@ -129,9 +129,7 @@ func (r *podsRun) lifeCycle() {
 		r.firstWrite(rowAllDeleted, func() { must(r.b, "kubectl -n %s delete pod etcd-0 etcd-1 etcd-2 --wait=false", r.ns) })
 	}
 	r.replacePods(rowRollout, func() { must(r.b, "kubectl -n %s rollout restart statefulset/etcd", r.ns) })
-	if r.cache != "0" { // This row is about the stall that a cache can cause.
-		r.replacePods(rowEvictions, func() { evictAll(r.b, r.ns) })
-	}
+	r.replacePods(rowEvictions, func() { evictAll(r.b, r.ns) })
 
 	pause(r.b, 6*time.Second) // etcd adds a member only if it has been connected to the others for five seconds.
 	began := r.begin()

@@ -69,27 +69,6 @@ func testRollout(t *testing.T) {
 	}
 }
 
-// TestRolloutLeavesClientsAMember has a client that lists the pods' names, as Milvus does, behind the DNS cache of EKS
-// and k3s. Without the pause, the last pod stops while gRPC still tries the first pod's old address.
-func TestRolloutLeavesClientsAMember(t *testing.T) {
-	const ns = "kept-connections"
-	withDNSCache(t, 5*time.Second)
-	namespace(t, ns)
-	certificate := createSharedCertificate(t, ns)
-	helm(t, ns, "install etcd deploy/helm "+sharedCertificateValues)
-	before := allReady(t, ns, 3, 4*time.Minute)
-	app, stop := startApplication(t, certificate, podEndpoints(ns))
-	defer stop()
-
-	began := time.Now()
-	must(t, "kubectl -n %s rollout restart statefulset/etcd", ns)
-	restarted(t, ns, before)
-
-	longest, _ := app.longestStall(t, began)
-	t.Logf("the rollout took %.0f s, and the longest stall %.1f s", time.Since(began).Seconds(), longest.Seconds())
-	assert.LessOrEqual(t, longest, 3*time.Second, "the longest stall") // This allows for an election.
-}
-
 // keepsWriting fails if writes stop while replacePods replaces all pods.
 func keepsWriting(t *testing.T, c *client, members int, replacePods func(t *testing.T, ns string)) {
 	t.Helper()

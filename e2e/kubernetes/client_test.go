@@ -169,7 +169,6 @@ type worst struct {
 // during writes all the time while change runs, and then verifies all writes.
 func (c *client) during(t *testing.T, what string, change func()) worst {
 	t.Helper()
-	awaitAvailable(t, c.ns)
 	api, before := newAPI(t), len(c.written)
 	seen := worst{ready: 99, voters: 99}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The client of etcd's HTTP gateway has this user and password.
-const gatewayUser, gatewayPassword = "gateway", "gateway-password"
+// gatewayUser is the client of etcd's HTTP gateway.
+const gatewayUser = "gateway"
 
 // forwardedPort guards the local port of the manual's port-forward.
 var forwardedPort sync.Mutex
@@ -58,10 +58,10 @@ export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m
 // addGatewayClient creates the certificate and the user that the steps for production name for a client of the HTTP gateway.
 func (i installation) addGatewayClient(t *testing.T) {
 	t.Helper()
-	i.writeSecret(t, gatewayUser+"-password", gatewayPassword)
 	i.paste(t, "etcdinit cert client "+gatewayUser+" --no-common-name")
-	addUser := read(t, "deploy/helm/README.md").code(t, "For production", "kubectl -n etcd exec -i")
-	i.paste(t, edit(t, addUser, `\bapp\b`, gatewayUser))
+	for _, start := range []string{"openssl rand", "kubectl -n etcd exec -i"} {
+		i.paste(t, edit(t, read(t, "deploy/helm/README.md").code(t, "For production", start), `\bapp\b`, gatewayUser))
+	}
 }
 
 // wantGatewayLogin checks that the client of addGatewayClient can log in.
@@ -71,7 +71,8 @@ func (i installation) wantGatewayLogin(t *testing.T) {
 	config.ServerName = "etcd-client." + i.ns + ".svc"
 	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 	address := net.JoinHostPort(allReady(t, i.ns, 3, 3*time.Minute)["etcd-0"].Status.PodIP, "2379")
-	login := strings.NewReader(fmt.Sprintf(`{"name": %q, "password": %q}`, gatewayUser, gatewayPassword))
+	password := must(t, "cat %s/etcd-secrets/%s-password", i.dir, gatewayUser)
+	login := strings.NewReader(fmt.Sprintf(`{"name": %q, "password": %q}`, gatewayUser, password))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+address+"/v3/auth/authenticate", login)
 	require.NoError(t, err)
 	var response struct{ Token string }

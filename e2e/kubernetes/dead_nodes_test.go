@@ -26,7 +26,7 @@ const (
 func TestDeadNodes(t *testing.T) {
 	firstInParallel(t, 0) // No member runs on the first node.
 	logDuration(t)
-	pool := newNodePool(t)
+	pool := newNodePool(t, 10)
 	pool.addNodes(t, 3)
 	o := installWithBackupClaim(t, "dead-nodes", 3, pool.chartValues()...)
 	assert.NotContains(t, o.status(t), sharedNodePhrase)

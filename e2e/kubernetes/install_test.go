@@ -211,7 +211,7 @@ func TestReplaceCA(t *testing.T) {
 
 	must(t, "rm -r %s/etcd-secrets", i.dir)
 	i.paste(t, operations.block(t, "recreate-secrets"))
-	i.paste(t, read(t, "docs/operations.md").block(t, "new-ca"))
+	i.paste(t, operations.block(t, "new-ca"))
 	bothCAs := i.tlsConfig(t, "tls").RootCAs
 	leakedApp.RootCAs, leakedMember.RootCAs = bothCAs, bothCAs
 	c := i.connect(t, leakedApp)
@@ -260,7 +260,7 @@ kubectl -n etcd create secret generic etcd-tls --from-file={ca.crt,tls.crt,tls.k
 		return err
 	})
 
-	i.paste(t, read(t, "docs/operations.md").block(t, "new-ca"))
+	i.paste(t, operations.block(t, "new-ca"))
 	i.paste(t, operations.block(t, "trust-new-ca"))
 	i.paste(t, operations.block(t, "update-secret"))
 	before := pods(t, i.ns)

@@ -17,19 +17,19 @@ const (
 	poolTaint = "pool"
 	// poolStorageClass is the StorageClass of a nodePool's local volumes.
 	poolStorageClass = "local"
-	// firstPoolNode is the number of a nodePool's first node. TestOtherNodes uses lower ones.
-	firstPoolNode = 10
 )
 
-// nodePool is a group of added nodes with local volumes. Only one test may have one.
+// nodePool is a group of added nodes with local volumes. Only one test may have one at a time.
 type nodePool struct {
+	first   int // the number of the first node
 	nodes   []string
 	dead    []string
 	volumes []string
 }
 
 // newNodePool returns an empty pool. Call it before namespace, so that the nodes are removed after their pods.
-func newNodePool(t *testing.T) *nodePool {
+// No two tests may use the same node number. TestOtherNodes uses those below 10.
+func newNodePool(t *testing.T, firstNode int) *nodePool {
 	t.Helper()
 	dir, _ := work(t)
 	must(t, `kubectl create -f - <<END
@@ -39,7 +39,7 @@ metadata: {name: %s}
 provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 END`, poolStorageClass)
-	pool := &nodePool{}
+	pool := &nodePool{first: firstNode}
 	t.Cleanup(func() {
 		for _, node := range pool.nodes {
 			control(t, "leave", nodeNumber(node))
@@ -71,7 +71,7 @@ func (p *nodePool) addNodes(t *testing.T, count int) {
 // addNode adds a node without a volume, and returns its name.
 func (p *nodePool) addNode(t *testing.T) string {
 	t.Helper()
-	node := fmt.Sprint("node", firstPoolNode+len(p.nodes))
+	node := fmt.Sprint("node", p.first+len(p.nodes))
 	p.nodes = append(p.nodes, node)
 	control(t, "join", nodeNumber(node), poolTaint)
 	return node

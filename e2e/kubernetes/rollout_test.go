@@ -7,9 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // oneDown waits for three members, and then takes etcd-0 down: it loses its volume and is refused.
@@ -65,21 +62,6 @@ func TestRolloutWithMemberDown(t *testing.T) {
 		rolledOut(t, ns)
 		c.voters(t, 3, "etcd-0", before)
 	}).atLeast(t, 2, 2)
-}
-
-// TestDrain checks the page's command in a dry run, because the other tests need the node.
-func TestDrain(t *testing.T) {
-	const ns = "drain"
-	namespace(t, ns)
-	applyBase(t, ns, "")
-	allReady(t, ns, 3, 3*time.Minute)
-	const dryRun = " --dry-run=client --pod-selector=app.kubernetes.io/name=etcd"
-
-	_, err := sh(t, "kubectl drain node1"+dryRun)
-	require.ErrorContains(t, err, "local storage")
-
-	drain := edit(t, read(t, operationsPage).block(t, "drain"), "NODE", "node1")
-	assert.Contains(t, must(t, "%s", drain+dryRun), "drained")
 }
 
 // TestChartRolloutWithMemberDown: the chart refuses the upgrade, and the safe order gets it through.

@@ -67,7 +67,7 @@ tag=$(sed -n 's/^version: /v/p' "$released/deploy/helm/Chart.yaml")
 ! grep -qx "version: ${tag#v}" deploy/helm/Chart.yaml || { echo "e2e/kubernetes: $tag is released already: raise the version" >&2; exit 1; }
 "$dir/images/archive" "ghcr.io/etcdinit/etcdinit:$tag" "$dir/images/released.tar" entrypoint:/etcdinit "$dir/images/etcdinit=/etcdinit"
 
-cp -r deploy docs "$dir/source/"
+cp -r deploy docs CHANGELOG.md "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"
