@@ -70,7 +70,9 @@ func (o *operator) awaitStatus(t *testing.T, what string, isShown func(output st
 // wantHealthyStatus checks that status shows three members and a snapshot, offers no repair, and adds no container.
 func (o *operator) wantHealthyStatus(t *testing.T) {
 	t.Helper()
-	memberLine := regexp.MustCompile(`(?m)^\S+  ready  (leader  |follower)  etcd 3\.\d+\.\d+  database [\d.]+ MiB of [\d.]+ GiB \(\d+%\)$`)
+	// Before etcd 3.6, only the leader has a role.
+	memberLine := regexp.MustCompile(`(?m)^\S+  ready  (leader|follower)? *etcd 3\.\d+\.\d+\s+` +
+		`database [\d.]+ [KM]iB of [\d.]+ GiB \(\d+%\)\s+[\d.]+ [KM]iB in use\s+on \S+$`)
 	const containers = "kubectl -n %s get pods -o jsonpath='{..ephemeralContainers[*].name}'"
 	before := must(t, containers, o.ns)
 	output := o.awaitStatus(t, "a healthy cluster", func(output string) bool {
