@@ -57,7 +57,8 @@ type oneFailure struct {
 }
 
 func (f *oneFailure) StatusOf(ctx context.Context, m etcdclient.Member) (etcdclient.Status, error) {
-	if f.before--; f.before == -1 {
+	f.before--
+	if f.before == -1 {
 		return etcdclient.Status{}, errors.New("connection reset")
 	}
 	return f.Fake.StatusOf(ctx, m)
