@@ -200,7 +200,7 @@ func TestCorruptHintsShowTheHashes(t *testing.T) {
 				first.Put("greeting", "right")
 				c.SameHash(c.hosts...)
 				procs[1].Stop()
-				spoil(t, wrong.Path("data/member/snap/db"))
+				spoil(t, wrong.Path("data/member/snap/db"), "wrong")
 				wrong.Etcd(version, "--config-file", "run.yaml")
 				c.Healthy(c.hosts...)
 

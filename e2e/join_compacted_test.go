@@ -29,7 +29,7 @@ func TestPromoteAfterCompaction(t *testing.T) {
 				p := joiner.Etcd(version, "--config-file", "run.yaml")
 				c.Healthy(all...)
 				p.Stop() // it forgets the hash that it stored while compacting, like a learner that copied a database
-				spoil(t, joiner.Path("data/member/snap/db"), "right", value)
+				spoil(t, joiner.Path("data/member/snap/db"), value)
 				p = joiner.Etcd(version, "--config-file", "run.yaml")
 				wantEnd(t, joiner.Run(etcdinit, "promote", "--wait", "--timeout", "30s", "--config-file", "etcd.yaml"), status, words)
 				wantAll(t, "the status", voter.Etcdctl("endpoint", "status", "-w", "json"), `"revision":3,`)
