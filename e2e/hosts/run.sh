@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # run.sh: the pages in docs/hosts and their recoveries, word for word, with the built package. Each kind of
 # host gets three booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
-# The kind "procedures" runs kubeadm's own join, upgrade and reset on two more machines.
+# The kind "procedures" runs kubeadm's own join, upgrade and reset on two more machines. The kinds that
+# begin with "playbook_" use deploy/hosts/playbook.yaml instead of the steps by hand.
 #
 #   ETCDINIT_TEST_ONLY      only these kinds, of: debian kubespray autobase kubeadm procedures
-#   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/root.tar)
+#                           playbook_debian playbook_kubespray playbook_autobase
+#   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/hosts-root.tar)
 #
-# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool,
-# apt-get for Debian's etcd and node_exporter, and the tools etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
+# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool, ssh, ansible-playbook,
+# apt-get for Debian's etcd and node_exporter, and the tools ansible, etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "e2e/hosts: needs root" >&2; exit 20; }
@@ -51,6 +53,8 @@ packages=$dir/packages
 . e2e/hosts/kubeadm.sh
 # shellcheck source=e2e/hosts/procedures.sh
 . e2e/hosts/procedures.sh
+# shellcheck source=e2e/hosts/playbook.sh
+. e2e/hosts/playbook.sh
 
 # The nodes of kubeadm follow two pages, whose blocks have different names.
 kubeadm_pages=$dir/kubeadm-pages.md
@@ -250,7 +254,7 @@ delete_old_data() {
 
 # run_kinds KIND...: test these kinds, one after another.
 run_kinds() {
-	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45
+	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45 61 62 63 71 72 73 81 82 83
 	for kind in "$@"; do
 		page=docs/hosts/README.md
 		[ "$kind" != kubeadm ] || page=$kubeadm_pages
@@ -260,8 +264,8 @@ run_kinds() {
 }
 
 step "build"
-root=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/root.tar}
-lab_root "$root"
+root=${ETCDINIT_SYSTEMD_ROOT:-$PWD/.cache/systemd/hosts-root.tar}
+lab_root "$root" python3,openssh-server,sudo
 mkdir "$dir/base"
 tar -C "$dir/base" -xpf "$root"
 lab_download prometheus-node-exporter
@@ -280,10 +284,10 @@ fi
 (
 	new_lab
 	set_traps
-	run_kinds kubeadm
+	run_kinds kubeadm playbook_debian
 ) &
 second_lab=$!
-run_kinds debian kubespray autobase procedures
+run_kinds playbook_autobase playbook_kubespray debian kubespray autobase procedures
 wait "$second_lab"
 second_lab=
 complete "$kubeadm_pages" # TestCommandsOfPagesAreRun covers the other pages.

@@ -44,10 +44,11 @@ own_etcd() {
 	sh_every 'useradd --system --user-group etcd; install -d -o etcd -g etcd -m 0700 /var/lib/etcd; systemctl daemon-reload'
 }
 
-with_debian() {
+# debian_cluster N..., kubespray_cluster N..., autobase_cluster N...: these machines run a cluster without etcdinit.
+debian_cluster() {
 	local n
 	(cd "$dir" && apt-get -qq download etcd-server >apt.log 2>&1) || { cat "$dir/apt.log" >&2; fail "Debian's package could not be fetched"; }
-	start_machines 11 12 13
+	start_machines "$@"
 	for n in "${machines[@]}"; do cp "$dir"/etcd-server*.deb "$dir/$n/tree/srv/"; done
 	sh_every 'dpkg -i /srv/etcd-server*.deb; systemctl stop etcd; rm -rf /var/lib/etcd/default'
 	certificates /etc/etcd/tls etcd
@@ -56,6 +57,10 @@ with_debian() {
 		{ variables "$n" /etc/etcd/tls; echo 'DAEMON_ARGS="--initial-cluster-token site-1"'; } >>"$dir/$n/tree/etc/default/etcd"
 	done
 	sh_every 'systemctl start etcd'
+}
+
+with_debian() {
+	debian_cluster 11 12 13
 	adopt /etc/default/etcd 100s # longer than systemd's default limit for a start
 	outdated_list
 	go_back
@@ -128,9 +133,9 @@ give_up_with_oneshot() {
 	step "$kind: given up with a separate etcdinit.service"
 }
 
-with_kubespray() {
+kubespray_cluster() {
 	local n folder=/etc/ssl/etcd/ssl
-	start_machines 21 22 23
+	start_machines "$@"
 	own_etcd User=root EnvironmentFile=/etc/etcd.env ExecStart=/usr/local/bin/etcd NotifyAccess=all Restart=always
 	certificates $folder etcd:root
 	for n in "${machines[@]}"; do
@@ -143,6 +148,10 @@ with_kubespray() {
 	done
 	# kubespray ends each run with the state existing.
 	sh_every 'systemctl start etcd; sed -i s/STATE=new/STATE=existing/ /etc/etcd.env'
+}
+
+with_kubespray() {
+	kubespray_cluster 21 22 23
 	adopt /etc/etcd.env
 	detach_broken
 	start_over /etc/etcd.env
@@ -169,9 +178,9 @@ detach_broken() {
 	step "$kind: a broken member is detached, and its disk remains empty"
 }
 
-with_autobase() {
+autobase_cluster() {
 	local n
-	start_machines 31 32 33
+	start_machines "$@"
 	own_etcd User=etcd WorkingDirectory=/var/lib/etcd EnvironmentFile=-/etc/etcd/etcd.conf Restart=on-failure TimeoutStartSec=180 \
 		'ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /usr/local/bin/etcd"'
 	certificates /etc/etcd/tls etcd
@@ -183,6 +192,10 @@ with_autobase() {
 		} | sed 's/=\(.*\)/="\1"/' >"$dir/$n/tree/etc/etcd/etcd.conf"
 	done
 	sh_every 'chown -R etcd: /etc/etcd; chmod 0750 /etc/etcd; chmod 0400 /etc/etcd/tls/*-key.pem; systemctl start etcd'
+}
+
+with_autobase() {
+	autobase_cluster 31 32 33
 	sh_every "$(commands give-to-root)"
 	sh_every 'test -z "$(find /etc/etcd ! -user root -o -perm /go=w)"'
 	adopt /etc/etcd/etcd.conf
