@@ -17,7 +17,6 @@ var locationBlocks = []pageBlock{
 	{backupPage + "#save-a-snapshot", "location"},
 	{hostsPage + "#back-up", "backups"},
 	{hostsPage + "#back-up", "root-backups"},
-	{"../docs/hosts/kubeadm.md#back-up", "backups"},
 }
 
 // A new machine copies its settings from a member. With another location, it would save its snapshots where no restore looks.

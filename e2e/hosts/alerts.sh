@@ -31,6 +31,11 @@ open_metrics_port() {
 	url=$(grep -om 1 '`http://[0.]*:2381`' $alerts_page | tr -d '`')
 	if [ "$kind" = kubeadm ]; then
 		rewritten "$1" sh_on "$1" "sed 's|http://127.0.0.1:2381|$url|' $2 >/srv/etcd.new; mv /srv/etcd.new $2"
+	elif [ "$kind" = autobase ]; then # Its playbook rewrites that file.
+		on_page "Environment=ETCD_LISTEN_METRICS_URLS=$url"
+		sh_on "$1" "printf '[Service]\nEnvironment=ETCD_LISTEN_METRICS_URLS=$url\n' >/etc/systemd/system/etcd.service.d/override.conf
+			systemctl daemon-reload; systemctl restart etcd"
+		healthy
 	else
 		sh_on "$1" "echo ETCD_LISTEN_METRICS_URLS=$url >>$2; systemctl restart etcd"
 		healthy

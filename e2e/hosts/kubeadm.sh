@@ -321,7 +321,7 @@ on_new_nodes() {
 	restore_on_hosts "$bucket"
 	sh_every "$(from_section 'Restore on new nodes' '^systemctl ')"
 	restored before-the-new-nodes
-	for n in "${machines[@]}"; do sh_on "$n" "$(commands backups | tail -n +4)"; done # With S3, the page skips three lines.
+	for n in "${machines[@]}"; do sh_on "$n" "$(root_backups | tail -n +4)"; done # With S3, the page skips three lines.
 	sh_every 'systemctl disable kubelet' # After a boot, it must wait for prepare_node.
 }
 

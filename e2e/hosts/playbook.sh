@@ -9,16 +9,15 @@ ansible_dir= # the directory of the ansible-playbook to use
 overrides=() # the options that adapt the page's command to the current cluster
 secret='two "quoted" words, '\''more'\'' $HOME \ #secret-marker'
 
-# build_released_packages: the packages of the latest release, built once for all labs.
+# build_released_packages: the packages of the latest release, unless they exist.
 build_released_packages() {
 	local commit
+	[ ! -d "$released_packages" ] || return 0
 	commit=$(cat internal/testkit/release/commit)
-	(
-		flock 9
-		[ ! -d "$released_packages" ] || exit 0
-		mkdir "$dir/release" && git archive "$commit" | tar -x -C "$dir/release" &&
-			ETCDINIT_TOOLS_DIR=$tools REVISION=$commit "$dir/release/tools/packages" "$released_packages"
-	) 9>"$released_packages.lock" >"$dir/last" 2>&1 || { cat "$dir/last" >&2; fail "the packages of the release $commit cannot be built"; }
+	mkdir "$dir/release"
+	git archive "$commit" | tar -x -C "$dir/release" || fail "this checkout lacks the release $commit (git fetch --unshallow fetches it)"
+	ETCDINIT_TOOLS_DIR=$tools REVISION=$commit "$dir/release/tools/packages" "$released_packages" >"$dir/last" 2>&1 ||
+		{ cat "$dir/last" >&2; fail "the packages of the release cannot be built"; }
 }
 
 # use_packages DIR: the result of "make packages" in the reader's clone.
@@ -157,7 +156,7 @@ newest_snapshot_time() {
 first_run() {
 	local n previous='' begun=$EPOCHSECONDS stopped saved
 	plays passes "${machines[*]}" -vvv --diff
-	sed '/TASK \[Restart etcd\]/q' "$dir/last" | grep failsafe_mode >/dev/null || play_fail "does not mention failsafe_mode before the first restart"
+	sed '/TASK \[Restart etcd\]/q' "$dir/last" | grep -A 3 failsafe_mode | grep Pausing >/dev/null || play_fail "does not warn about Patroni before the first restart"
 	stopped=$(date +%s -d "$(on "${machines[0]}" systemctl show etcd -P ActiveExitTimestamp)")
 	saved=$(newest_snapshot_time)
 	((begun <= saved && saved < stopped)) || fail "no snapshot was saved before the first restart"

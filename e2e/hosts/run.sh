@@ -16,7 +16,7 @@ cd "$(dirname "$0")/../.."
 tools=${ETCDINIT_TOOLS_DIR:-$PWD/.cache/tools}
 # shellcheck source=e2e/systemd/lab.sh
 . e2e/systemd/lab.sh
-second_lab= # the process of the lab that runs beside this one
+other_labs=() # the processes of the labs that run beside this one
 finish() {
 	trap - EXIT
 	trap '' INT TERM
@@ -24,10 +24,10 @@ finish() {
 	if [ "$1" != 0 ]; then
 		for n in "${machines[@]}"; do on "$n" journalctl --no-pager >"$dir/$n/journal" 2>&1 || true; done
 	fi
-	if [ -n "$second_lab" ]; then
-		kill "$second_lab" 2>/dev/null || true
-		wait "$second_lab" || true
-	fi
+	for n in "${other_labs[@]}"; do
+		kill "$n" 2>/dev/null || true
+		wait "$n" || true
+	done
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
 		rm -rf "${dir:?}"/base "$dir"/*/{tree,work,upper/usr}
@@ -76,6 +76,12 @@ saw_as_on_page() {
 
 # commands BLOCK: the commands of the current kind's page.
 commands() { block "$page" "$1"; }
+
+# root_backups: the commands that set up backups where etcd runs as root. kubeadm's page links to them.
+root_backups() {
+	local page=docs/hosts/README.md
+	block "$page" root-backups
+}
 
 # shows N BLOCK TEXT: the page's commands print this text on a machine, and not inside a line of JSON.
 shows() {
@@ -146,8 +152,10 @@ stop_machines() {
 # before_the_prefix: the package alone gives the daily commands and both timers. FILE has etcd's settings.
 before_the_prefix() {
 	local n backups first=${machines[0]} location=SNAPSHOT_LOCATION=/var/backups/etcd/snapshots
-	backups=$(commands backups)
-	[ "$kind" != kubespray ] || backups=$(commands root-backups)
+	case $kind in
+	kubespray | kubeadm) backups=$(root_backups) ;;
+	*) backups=$(commands backups) ;;
+	esac
 	put before
 	install_package
 	[ "$kind" = kubeadm ] || sh_every "$(commands file)"
@@ -280,14 +288,21 @@ if [ -n "${ETCDINIT_TEST_ONLY-}" ]; then
 	exit 0
 fi
 
-# kubeadm takes about as long as all other kinds, and mostly waits for its kubelets.
-(
-	new_lab
-	set_traps
-	run_kinds kubeadm playbook_debian
-) &
-second_lab=$!
-run_kinds playbook_autobase playbook_kubespray debian kubespray autobase procedures
-wait "$second_lab"
-second_lab=
+# run_beside KIND...: test these kinds in a lab of their own, in the background.
+run_beside() {
+	(
+		other_labs=()
+		new_lab
+		set_traps
+		run_kinds "$@"
+	) &
+	other_labs+=($!)
+}
+
+# The three labs take about equally long. kubeadm's mostly waits for its kubelets.
+run_beside kubeadm
+run_beside playbook_autobase playbook_kubespray playbook_debian
+run_kinds debian kubespray autobase procedures
+for pid in "${other_labs[@]}"; do wait "$pid"; done
+other_labs=()
 complete "$kubeadm_pages" # TestCommandsOfPagesAreRun covers the other pages.
