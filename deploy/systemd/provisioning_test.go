@@ -79,8 +79,8 @@ func TestExamplesInstallAFetchedPassword(t *testing.T) {
 			afterFetch := regexp.MustCompile(`(?s)fetch-secrets [^\n]*(.*)`).FindStringSubmatch(script)
 			require.NotNil(t, afterFetch)
 			const fetchKeys = "echo END CERTIFICATE | tee ca.crt tls.crt tls.key jwt.key\n"
-			commands := strings.NewReplacer("/etc/etcd", etc, "-g etcd", "").Replace(afterFetch[1])
-			cmd := exec.CommandContext(t.Context(), "sh", "-ec", fetchKeys+fetch+commands)
+			commands := strings.NewReplacer("/etc/etcd", etc, "-g etcd", "", "chgrp etcd", "chgrp $(id -g)").Replace(fetch + afterFetch[1])
+			cmd := exec.CommandContext(t.Context(), "sh", "-ec", fetchKeys+commands)
 			cmd.Dir = t.TempDir()
 			out, err := cmd.CombinedOutput()
 			require.NoError(t, err, "%s", out)
@@ -93,9 +93,45 @@ func TestExamplesInstallAFetchedPassword(t *testing.T) {
 			assert.Equal(t, []string{file}, values(lines(t, filepath.Join(etc, "etcdinit.env")), "ETCDINIT_PASSWORD_FILE"))
 		})
 		t.Run(name+" without a password", func(t *testing.T) {
-			etc := run(t, "")
+			etc := run(t, "touch /etc/etcd/etcdinit.env")
 			assert.FileExists(t, filepath.Join(etc, "tls", "tls.key"))
-			assert.NoFileExists(t, filepath.Join(etc, "etcdinit.env"))
+			assert.Empty(t, values(lines(t, filepath.Join(etc, "etcdinit.env")), "ETCDINIT_PASSWORD_FILE"))
 		})
+	}
+}
+
+// The reader adds S3 credentials to etcdinit.env, and may provide that file with the default mode.
+func TestExamplesKeepTheSettingsPrivate(t *testing.T) {
+	var tmpfiles, userData string
+	for _, file := range readExample[butane](t, "butane.yaml").Storage.Files {
+		if filepath.Dir(file.Path) == "/etc/tmpfiles.d" {
+			tmpfiles += file.Contents.Inline
+		}
+	}
+	for _, command := range readExample[struct{ Runcmd []string }](t, "cloud-init.yaml").Runcmd {
+		if strings.Contains(command, "etcdinit.env") {
+			userData += command + "\n"
+		}
+	}
+	scripts := map[string]string{"systemd-tmpfiles": "systemd-tmpfiles --create - <<END\n" + tmpfiles + "END", "sh": userData}
+	for program, script := range scripts {
+		for name, before := range map[string]string{"missing": "", "provided": "echo KEY=secret >etcdinit.env\n"} {
+			t.Run(program+"/"+name, func(t *testing.T) {
+				if _, err := exec.LookPath(program); err != nil {
+					t.Skip(err)
+				}
+				etc := t.TempDir()
+				local := strings.NewReplacer("/etc/etcd", etc, "root etcd", "$(id -u) $(id -g)", "chgrp etcd", "chgrp $(id -g)")
+				cmd := exec.CommandContext(t.Context(), "sh", "-ec", "umask 022\n"+before+local.Replace(script))
+				cmd.Dir = etc
+				out, err := cmd.CombinedOutput()
+				require.NoError(t, err, "%s", out)
+				file := filepath.Join(etc, "etcdinit.env")
+				info, err := os.Stat(file)
+				require.NoError(t, err)
+				assert.Equal(t, os.FileMode(0o640), info.Mode())
+				assert.Equal(t, before != "", slices.Contains(lines(t, file), "KEY=secret"))
+			})
+		}
 	}
 }

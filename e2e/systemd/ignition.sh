@@ -176,6 +176,7 @@ until_ok 180 "the rebuilt machine as a voter" \
 	on $coreos sh -c '/usr/local/bin/etcdinit members || { journalctl -u etcd -n 30; false; }'
 saw '3 of 3 voters are healthy'
 [ "$(on $coreos stat -c %U:%G:%a /etc/etcd/root-password)" = root:etcd:640 ] || fail "root's password has another owner or mode"
+every sh -c 'stat -c %U:%G:%a /etc/etcd/etcdinit.env | grep -x root:etcd:640' || fail "etcdinit.env has another owner or mode"
 in_shell $coreos "$(block $manual etcdctl); etcdctl get /greeting; systemctl is-active etcdinit-snapshot.timer"
 saw hello
 save_by_service $coreos

@@ -206,7 +206,7 @@ adds_only_the_size() {
 ignition_size() {
 	sed '1,/name: size.conf/d; /contents:/d' $examples/butane.yaml |
 		install -D -m 0644 /dev/stdin "$dir/$1/tree/etc/systemd/system/etcd.service.d/size.conf"
-	sh_on "$1" "rm $settings; systemctl daemon-reload; systemctl restart etcd"
+	sh_on "$1" "truncate -s 0 $settings; systemctl daemon-reload; systemctl restart etcd"
 	sh_on "$1" "runuser -u etcd -- grep -x ETCDINIT_SIZE=3 $settings"
 	adds_only_the_size "$1" 'systemctl restart etcd'
 }
@@ -226,6 +226,7 @@ with_user_data() {
 	until_ok 90 "a cluster from the user data" every etcdinit members
 	put user-data
 	closed_to_strangers 84 "$secrets"
+	[ "$(on 84 stat -c %U:%G:%a "$settings")" = root:etcd:640 ] || fail "$settings has another owner or mode"
 	[ "$(on 84 find /tmp /etc -name tls.key)" = /etc/etcd/tls/tls.key ] || fail "the user data leaves a copy of the key"
 
 	sh_on 85 'echo "# mine" | tee -a /etc/etcd/etcd.yaml >>/etc/systemd/system/etcd.service'
