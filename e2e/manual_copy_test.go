@@ -3,83 +3,224 @@
 package e2e
 
 import (
+	"encoding/json"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdinit/etcdinit/e2e/internal/lab"
+	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
 )
+
+const prefixSection = copyPage + "#bring-back-a-deleted-prefix"
+
+// findDeletions returns the commands of the first step, with shorter waits. They ignore errors, as the reader's shell does.
+func (a *admin) findDeletions(steps *pagetest.Section) string {
+	return pasted(a.fill(a.fill(steps.Block("deletions"), "timeout 10", "timeout 3"), "timeout 30", "timeout 3"))
+}
+
+// readHistory returns the commands of the second step, in a shell that has the first step's prefix.
+func (a *admin) readHistory(steps *pagetest.Section, revision string) string {
+	setPrefix, _, _ := strings.Cut(steps.Block("deletions"), "\n")
+	return setPrefix + "\n" + a.fill(steps.Block("from-history"), "REVISION", revision)
+}
+
+// startForeignEtcd starts a single etcd whose certificates have other names than the manual's, as on Autobase's hosts.
+// It returns the line that "etcdctl as root" then prescribes.
+func (a *admin) startForeignEtcd(steps *pagetest.Section, h *lab.Host) string {
+	a.installPrograms(h)
+	a.run("etcdinit cert members 127.0.0.1; mv etcd-secrets/{ca.crt,ca.pem}; mv etcd-secrets/{tls.crt,server.pem}; mv etcd-secrets/{tls,server}.key", h)
+	export, _, _ := strings.Cut(steps.Block("etcdctl"), "\n")
+	var settings string
+	for _, file := range []struct{ variable, printed, actual string }{
+		{"ETCD_TRUSTED_CA_FILE", "ca.crt", "ca.pem"}, {"ETCD_CERT_FILE", "tls.crt", "server.pem"}, {"ETCD_KEY_FILE", "tls.key", "server.key"},
+	} {
+		settings += steps.Inline(file.variable) + "=etcd-secrets/" + file.actual + " "
+		export = a.fill(export, "/etc/etcd/tls/"+file.printed, "etcd-secrets/"+file.actual)
+	}
+	a.keepRunning(settings+"etcd --client-cert-auth --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379", h)
+	a.await(export+"\netcdctl put /app/orders-total new", h)
+	return export + "\n"
+}
+
+func TestManualBringsBackAPrefixFromHistory(t *testing.T) {
+	t.Parallel()
+	for _, minor := range minors("3.4", "3.7") {
+		t.Run(minor, func(t *testing.T) {
+			a := &admin{site: newSite(t, hostSetup{minor: minor, umask: "022", binDir: "/usr/bin"}), t: t}
+			a.bringBackFromHistory(a.members[0])
+		})
+	}
+}
+
+func (a *admin) bringBackFromHistory(h *lab.Host) {
+	steps := a.read(prefixSection)
+	export := a.startForeignEtcd(steps.Follow("install-systemd.md#etcdctl-as-root"), h)
+	run := func(commands string) string { return a.run(export+commands, h) }
+	revision := func() string { return a.find(`"Revision" : (\d+)`, run("etcdctl get any -w fields")) }
+	stored := func() map[string]string {
+		var response struct{ Kvs []struct{ Key, Value []byte } }
+		require.NoError(a.t, json.Unmarshal([]byte(run("etcdctl get --prefix '' -w json")), &response))
+		values := map[string]string{}
+		for _, kv := range response.Kvs {
+			values[string(kv.Key)] = string(kv.Value)
+		}
+		return values
+	}
+
+	var allBytes []byte
+	for b := range 256 {
+		allBytes = append(allBytes, byte(b))
+	}
+	want := map[string]string{"/app/orders-total": "new"}
+	puts := "\n"
+	for name, value := range map[string]string{
+		"": "the prefix itself", "empty": "", "dash": "--lease=1", "newlines": "\na\n\n", "spaces": "  a  b ", "ü": "\u00a0\ufffd",
+		"line\n": "\n\"Lease\" : 1\n", `") = "1`: `'$(false)' %s \n\`, "again": "old", "large": strings.Repeat("\x00x", 100_000),
+		string(allBytes): string(allBytes),
+	} {
+		want["/app/orders/"+name] = value
+		puts += fmt.Sprintf("put -- %q %q\n", "/app/orders/"+name, value)
+	}
+	h.Write("puts", puts+"\n\n")
+	run(`etcdctl put /app/orders/gone v; etcdctl del /app/orders/gone; etcdctl txn <puts`)
+	require.Equal(a.t, want, stored())
+	run(`etcdctl put /app/orders/lock holder --lease "$(etcdctl lease grant 3600 | cut -d ' ' -f 2)"`)
+	lastWrite := revision()
+	run("etcdctl del --prefix /app/orders/")
+	deleted := revision()
+	run("etcdctl put /app/orders/again new")
+	want["/app/orders/again"] = "new"
+
+	listed := `12 "ModRevision" : ` + deleted + "\n"
+	find := export + a.findDeletions(steps) + " | grep -B 9 '" + strings.TrimSpace(listed) + "'"
+	require.Contains(a.t, a.await(find, h), ` 1 "ModRevision" : `)
+	run("etcdctl compact " + lastWrite)
+	require.Equal(a.t, listed, strings.TrimLeft(a.await(find, h), " "), "after the older history was compacted")
+
+	writeBack := steps.Block("write-back")
+	a.wantRefusal(export+writeBack, h)
+	require.Equal(a.t, "\"Count\" : 12\n", run(a.readHistory(steps, deleted)))
+	require.Equal(a.t, "600\n", run("stat -c %a deleted-keys"))
+
+	a.t.Log("a compaction and a second paste must not destroy the file")
+	run("etcdctl compact " + revision())
+	a.wantRefusal(export+a.readHistory(steps, deleted), h)
+	compacted := a.try(export+"mkdir later; cp -r etcd-secrets later; cd later\n"+a.readHistory(steps, deleted), h)
+	require.Contains(a.t, compacted.Stderr, steps.Inline("has been compacted"))
+	require.Contains(a.t, compacted.Stdout, "FAILED")
+
+	a.t.Log("a truncated file, and a connection that fails after three writes")
+	a.wantRefusal(export+"head -n 30 deleted-keys >later/deleted-keys; cd later\n"+writeBack, h)
+	require.Len(a.t, stored(), 2)
+	// etcdctl txn has no timeout of its own, and waits forever for a server that rejects the connection.
+	const failLater = `timeout() { echo >>calls; test "$(wc -l <calls)" -le 3 || { unset ETCDCTL_{CERT,KEY}; set -- 1 "${@:2}"; }; command timeout "$@"; }`
+	a.wantRefusal(export+failLater+"\n"+writeBack, h)
+	partial := stored()
+	require.Greater(a.t, len(partial), 2)
+
+	report := []string{`had a lease: "/app/orders/lock"`, "Done", ""}
+	for key := range partial {
+		if key != "/app/orders-total" {
+			report = append(report, "exists: "+strconv.Quote(key))
+		}
+	}
+	require.ElementsMatch(a.t, report, strings.Split(run(writeBack), "\n"))
+	require.Equal(a.t, want, stored())
+
+	finished := revision()
+	run(writeBack)
+	require.Equal(a.t, finished, revision(), "a second paste writes nothing")
+}
 
 func TestManualBringsBackAPrefix(t *testing.T) {
 	t.Parallel()
 	followManual(t, productionSetup, []manualTask{{"deleted prefix", (*admin).bringBackPrefix}})
 }
 
-// bringBackPrefix deletes a prefix. Production's newest snapshot already lacks it, and another key has changed since.
+// bringBackPrefix deletes a prefix that has changed since the last snapshot. It recovers the keys from the history, and
+// after a second deletion and a compaction from that snapshot.
 func (a *admin) bringBackPrefix() {
-	inProduction := func(commands string) string { return a.run(a.asEtcdRoot(commands), a.members[0]) }
-	inProduction(`for n in 1 2 3; do etcdctl put /app/orders/$n old-$n; done
-etcdctl put /app/orders-total old
-etcdctl put /app/lock holder --lease "$(etcdctl lease grant 3600 | cut -d ' ' -f 2)"`)
+	first := a.members[0]
+	inProduction := func(commands string) string { return a.run(a.asEtcdRoot(commands), first) }
+	values := func() []string {
+		return strings.Fields(inProduction("etcdctl get --prefix /app/orders/ --print-value-only"))
+	}
+	inProduction("for n in 1 2; do etcdctl put /app/orders/$n old-$n; done")
 	snapshot := a.saveSnapshot()
-	inProduction("etcdctl del --prefix /app/orders/; etcdctl put /app/orders-total new")
+	inProduction("for n in 2 3; do etcdctl put /app/orders/$n new-$n; done; etcdctl del --prefix /app/orders/")
 	a.saveSnapshot()
 
-	steps := a.read(copyPage + "#bring-back-a-deleted-prefix")
-	a.issueClientCertificate(steps.Follow("operations.md#issue-a-certificate"))
+	steps := a.read(prefixSection)
+	listed := a.await(a.asEtcdRoot(a.findDeletions(steps)+" | grep ."), first)
+	a.wantSample(steps, listed, `3 "ModRevision" :`)
+	inProduction(a.readHistory(steps, a.find(` : (\d+)`, listed)))
+	require.Equal(a.t, "Done\n", inProduction(steps.Block("write-back")))
+	require.Equal(a.t, []string{"old-1", "new-2", "new-3"}, values())
+
+	deleted := a.find(`"Revision" : (\d+)`, inProduction("rm deleted-keys; etcdctl del --prefix /app/orders/ -w fields"))
+	inProduction("etcdctl compact " + deleted)
+	a.wantRefusal(a.asEtcdRoot(a.readHistory(steps, deleted)), first)
 	a.copySecrets(steps.Inline("root-password"), a.desk)
 	drill := steps.Follow("backup.md#a-restore-drill").Block("drill")
 	a.keepRunning(a.fill(drill, steps.Inline(exampleLocation), snapshot), a.desk)
-	count, mirror := steps.Block("count"), steps.Block("mirror")
-	a.wantSample(steps, a.await(count+" | grep .", a.desk), `3 "Lease" : 0`)
-	require.Regexp(a.t, `"Lease" : [1-9]`, a.run(a.fill(count, "/app/orders/", "/app/"), a.desk))
-
-	a.t.Log("a prefix that includes a newer key, and a terminal without the prefix")
-	a.wantRefusal(a.fill(count, "/app/orders/", "/app/orders")+"\n"+mirror, a.desk)
-	a.wantRefusal(mirror, a.desk)
-
-	a.keepRunning(count+"\n"+mirror, a.desk).WaitLog("\n3\n", 2*time.Minute)
-	require.Equal(a.t, []string{"/app/orders-total", "new", "/app/orders/1", "old-1", "/app/orders/2", "old-2", "/app/orders/3", "old-3"},
-		strings.Fields(inProduction("etcdctl get --prefix /app/orders")))
+	require.Equal(a.t, "\"Count\" : 2\n", a.await(steps.Block("from-snapshot"), a.desk))
+	a.copyFiles(steps.Inline("deleted-keys"), a.desk, first)
+	require.Equal(a.t, "Done\n", inProduction(steps.Block("write-back")))
+	require.Equal(a.t, []string{"old-1", "old-2"}, values())
 }
 
 func TestManualRefreshesStaging(t *testing.T) {
 	t.Parallel()
 	production, staging := installSite(t, productionSetup), installSite(t, productionSetup)
+	steps := staging.read(copyPage + "#refresh-staging-from-production")
+	encryption := steps.Follow("backup.md#encryption")
+	for _, a := range []*admin{production, staging} {
+		a.run(encryption.Block("key"), a.desk)
+		a.copySecrets("backup-key.txt", a.members...)
+		a.run(encryption.Block("encrypt"), a.members...)
+	}
 	production.put("from production")
 	staging.put("from staging")
 	staging.saveSnapshot()
-	steps := staging.read(copyPage + "#refresh-staging-from-production")
+	first := staging.members[0]
 
-	archive := production.run("cp "+production.saveSnapshot()+" production.db; tar -c production.db", production.members[0])
+	recipient := staging.find(steps.Inline("ETCDINIT_AGE_RECIPIENT")+`=(\w+)`, staging.run("cat /etc/etcd/etcdinit.env", first))
+	reEncrypt := production.fill(production.fill(steps.Block("re-encrypt"), "FILE", production.saveSnapshot()), "RECIPIENT", recipient)
+	archive := production.run(inSecrets(reEncrypt+"\ntar -c production.db"), production.desk)
+	require.NotContains(t, archive, "from production")
 	staging.unpack(archive, staging.members...)
 	staging.run(steps.Block("place"), staging.members...)
 
-	restore := steps.Follow("recovery.md#the-cluster-has-bad-data")
-	request := func(cluster string) string {
-		setting := steps.Inline("SNAPSHOT=/var/lib/etcd/production.db")
-		commands := staging.fill(restore.Block("request"), "SNAPSHOT="+exampleLocation+"NAME.keep", setting)
-		return staging.fill(commands, "CLUSTER-ID", cluster)
-	}
+	request := func(cluster string) string { return staging.fill(steps.Block("request"), "CLUSTER-ID", cluster) }
 	production.wantRefusal(request(production.clusterID()), production.members[0])
-	overStaging := staging.newInPlaceRestore("production.db", staging.clusterID())
-	staging.run(request(overStaging.cluster), staging.members[0])
-	staging.await(overStaging.isReady(), staging.members[0])
-	staging.run(request(overStaging.cluster), staging.members[1:]...)
+	oldID := staging.clusterID()
+	staging.run(request(oldID), first)
+	staging.await(steps.Inline("systemctl status etcd --full")+" | grep '"+steps.Inline("ready to restore")+"'", first)
+	staging.run(request(oldID), staging.members[1:]...)
 	for _, h := range staging.members {
-		staging.await(restore.Block("restored"), h)
+		staging.await("CLUSTER="+oldID+"\n"+steps.Block("restored"), h)
 	}
 
-	first, enable := staging.members[0], steps.Inline("etcdinit auth enable")
+	enable, setPassword := steps.Inline("etcdinit auth enable"), steps.Block("own-password")
 	require.Contains(t, staging.try(enable, first).Stderr, "root has another password")
 	staging.run(steps.Inline("etcdinit cert client root"), staging.desk)
 	staging.copySecrets("root.crt root.key", first, production.members[0])
-	production.wantRefusal(steps.Block("own-password"), production.members[0])
-	staging.run(staging.asEtcdRoot(steps.Block("own-password")), first) // The variables of an earlier task must do no harm.
+	production.wantRefusal(setPassword, production.members[0])
+	staging.run("cp /etc/etcd/root-password good-password", first)
+	staging.wantBadPasswordsRefused("/etc/etcd/root-password", setPassword)
+	staging.run("cp good-password /etc/etcd/root-password", first)
+	staging.run(staging.asEtcdRoot(setPassword), first) // The variables of an earlier task must do no harm.
 
 	staging.run(enable, first)
 	staging.awaitHealthy()
+	nextRefresh := staging.try("CLUSTER="+staging.clusterID()+"\n"+steps.Block("restored"), first)
+	require.NotZero(t, nextRefresh.Status, "the next refresh must not take this one's log line for its own")
 	snapshot := staging.saveSnapshot()
+	require.Contains(t, snapshot, ".age")
 	staging.run(steps.Block("finish"), staging.members...)
 	staging.run(steps.Follow("recovery.md#delete-the-old-data").Block("delete-old"), staging.members...)
 

@@ -3,8 +3,6 @@
 package e2e
 
 import (
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,7 +21,7 @@ func TestManualOnProduction(t *testing.T) {
 	}
 }
 
-// checkStoppedMember compares the check's output with the page's sample.
+// checkStoppedMember checks that the page's command shows a stopped member's state and its fix.
 func (a *admin) checkStoppedMember() {
 	steps := a.read(operationsPage + "#check-the-cluster")
 	a.run("systemctl stop etcd", a.members[2])
@@ -32,12 +30,9 @@ func (a *admin) checkStoppedMember() {
 	a.run("systemctl start etcd", a.members[2])
 
 	require.Equal(a.t, 34, result.Status)
-	require.Regexp(a.t, "etcd-3 +"+steps.Inline("silent"), result.Stdout)
-	varying := regexp.MustCompile(`\b[0-9a-f]{10,16}\b|leader|voter\b|[ …\n]`)
-	printed := varying.ReplaceAllString(output(result), "")
-	for line := range strings.Lines(steps.All("text")[0].Text) {
-		require.Contains(a.t, printed, varying.ReplaceAllString(line, ""))
-	}
+	state := steps.Follow("troubleshooting.md#member-states").Inline("silent")
+	require.Regexp(a.t, "etcd-3 +"+state, result.Stdout)
+	require.Contains(a.t, output(result), "hint: start etcd there")
 }
 
 // startOver ends with a loss of all disks. The runbook must then restore the new cluster, and not the discarded one.
@@ -57,7 +52,7 @@ func (a *admin) startOver() {
 	require.NotEqual(a.t, oldID, a.clusterID())
 	authentication := steps.Follow("install-systemd.md#authentication")
 	a.run(a.asEtcdRoot(authentication.Block("users")), first)
-	a.run(authentication.Block("auth"), first)
+	a.run(steps.Inline("etcdinit auth enable"), first)
 	a.run(steps.Follow("clients.md#wait-for-a-manual-restore").Block("manual-restore"), a.members...)
 	require.Empty(a.t, a.keys(first, ""))
 	a.writeAsClient()

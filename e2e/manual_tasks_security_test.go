@@ -26,15 +26,15 @@ func (a *admin) issueClientCertificate(steps *pagetest.Section) {
 // rotateCertificate follows "Rotate certificates". Without new names, that renews the certificate.
 func (a *admin) rotateCertificate(steps *pagetest.Section, newNames string) {
 	a.run(a.fill(steps.Block("member-names"), exampleNewName, newNames), a.desk)
-	a.installCertificate(steps)
+	a.installCertificate(steps, steps.Block("certificate"))
 }
 
-// installCertificate takes steps 2 to 4 of "Rotate certificates".
-func (a *admin) installCertificate(steps *pagetest.Section) {
+// installCertificate tries the members' certificate on one member before it installs it on the others.
+func (a *admin) installCertificate(steps *pagetest.Section, install string) {
 	a.copySecrets("tls.crt tls.key", a.members...)
-	a.run(steps.Block("certificate"), a.members[0])
+	a.run(install, a.members[0])
 	a.await(steps.Inline("etcdinit members"), a.members[1])
-	a.run(steps.Block("certificate"), a.members[1:]...)
+	a.run(install, a.members[1:]...)
 }
 
 // tryCertificateWithoutNames checks that the trial on one member detects a certificate that would lock out the clients.
@@ -85,7 +85,7 @@ func (a *admin) replaceExpiredCA() {
 	a.run(steps.Inline("systemctl restart --no-block etcd"), a.members...)
 	require.NotZero(a.t, a.try(steps.Inline("etcdinit members"), a.members[0]).Status)
 	a.copySecrets("tls.crt tls.key", a.members...)
-	a.run(steps.Follow("#rotate-certificates").Block("certificate"), a.members...)
+	a.run(steps.Block("new-certificate"), a.members...)
 	a.awaitHealthy()
 	a.issueClientCertificate(steps.Follow("#issue-a-certificate"))
 	a.run(steps.Block("distrust"), a.members...)
@@ -178,7 +178,7 @@ func (a *admin) replaceCA() {
 	a.copySecrets("new-ca.crt", a.members...)
 	a.run(steps.Block("trust"), a.members...)
 	restart()
-	a.installCertificate(steps.Follow("#rotate-certificates"))
+	a.installCertificate(steps, steps.Block("new-certificate"))
 	a.writeAsClient()
 	a.issueClientCertificate(steps.Follow("#issue-a-certificate"))
 	a.writeAsClient()
@@ -268,12 +268,24 @@ func (a *admin) wantLoginRequired() {
 	require.Contains(a.t, result.Stderr, "permission denied")
 }
 
+// wantBadPasswordsRefused pastes a block with files that etcdctl, etcdinit and the shell would not all read in the same way.
+func (a *admin) wantBadPasswordsRefused(file, block string) {
+	for _, format := range []string{
+		``, `\n`, `the quick fox\n`, `word \n`, ` word\n`, `tab\tword`, `word\r\n`, `word\nword\n`, `\nword\n`, `word\n \n`,
+		`\xef\xbb\xbfbom\n`, `no-break\xc2\xa0space\n`, `wide\xe3\x80\x80space\n`, `latin-1-\xfc\n`, `\xff\xfeu\0t\0f\0`, `n\0ul\n`,
+	} {
+		a.wantRefusal(fmt.Sprintf("printf '%s' >%s\n%s", format, file, block), a.members[0])
+	}
+}
+
 func (a *admin) changePassword() {
 	if !a.auth {
 		a.t.Skip("this setup has no authentication")
 	}
 	steps := a.read(operationsPage + "#change-roots-password")
-	const password = "battery-staple"
+	a.wantBadPasswordsRefused(steps.Inline("new-password"), a.asEtcdRoot(steps.Block("passwd")))
+	a.run(a.asEtcdRoot("etcdctl user list")+"; rm new-password", a.members[0])
+	const password = "battery-staple:%ü"
 	a.appendTo(steps.Inline("new-password"), password, a.members...)
 	oldPassword := a.run("cat /etc/etcd/root-password", a.members[0])
 	install := a.asEtcdRoot(steps.Block("new-password"))
@@ -297,7 +309,6 @@ func (a *admin) resetLostPassword() {
 
 	change := steps.Follow("#change-roots-password")
 	a.appendTo(change.Inline("new-password"), "found-again", a.members...)
-	const withCertificate = "unset ETCDCTL_USER; ETCDCTL_CERT=root.crt ETCDCTL_KEY=root.key\n"
-	a.run(a.asEtcdRoot(withCertificate+change.Block("passwd")), a.members[0])
-	a.run(a.asEtcdRoot(change.Block("new-password")), a.members...)
+	a.run(a.asEtcdRoot(steps.Block("root-certificate")+"\n"+change.Block("passwd")+"\n"+change.Block("new-password")), a.members[0])
+	a.run(a.asEtcdRoot(change.Block("new-password")), a.members[1:]...)
 }
