@@ -32,16 +32,18 @@ func (a *admin) readHistory(steps *pagetest.Section, revision string) string {
 // It returns the line that "etcdctl as root" then prescribes.
 func (a *admin) startForeignEtcd(steps *pagetest.Section, h *lab.Host) string {
 	a.installPrograms(h)
-	a.run("etcdinit cert members 127.0.0.1; mv etcd-secrets/{ca.crt,ca.pem}; mv etcd-secrets/{tls.crt,server.pem}; mv etcd-secrets/{tls,server}.key", h)
+	a.run("etcdinit cert members 127.0.0.1", h)
 	export, _, _ := strings.Cut(steps.Block("etcdctl"), "\n")
-	var settings string
+	var settings []string
 	for _, file := range []struct{ variable, printed, actual string }{
 		{"ETCD_TRUSTED_CA_FILE", "ca.crt", "ca.pem"}, {"ETCD_CERT_FILE", "tls.crt", "server.pem"}, {"ETCD_KEY_FILE", "tls.key", "server.key"},
 	} {
-		settings += steps.Inline(file.variable) + "=etcd-secrets/" + file.actual + " "
+		a.run(inSecrets("mv "+file.printed+" "+file.actual), h)
+		settings = append(settings, steps.Inline(file.variable)+"=etcd-secrets/"+file.actual)
 		export = a.fill(export, "/etc/etcd/tls/"+file.printed, "etcd-secrets/"+file.actual)
 	}
-	a.keepRunning(settings+"etcd --client-cert-auth --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379", h)
+	const etcd = " etcd --client-cert-auth --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379"
+	a.keepRunning(strings.Join(settings, " ")+etcd, h)
 	a.await(export+"\netcdctl put /app/orders-total new", h)
 	return export + "\n"
 }
@@ -76,16 +78,16 @@ func (a *admin) bringBackFromHistory(h *lab.Host) {
 		allBytes = append(allBytes, byte(b))
 	}
 	want := map[string]string{"/app/orders-total": "new"}
-	puts := "\n"
+	var puts strings.Builder
 	for name, value := range map[string]string{
 		"": "the prefix itself", "empty": "", "dash": "--lease=1", "newlines": "\na\n\n", "spaces": "  a  b ", "ü": "\u00a0\ufffd",
 		"line\n": "\n\"Lease\" : 1\n", `") = "1`: `'$(false)' %s \n\`, "again": "old", "large": strings.Repeat("\x00x", 100_000),
 		string(allBytes): string(allBytes),
 	} {
 		want["/app/orders/"+name] = value
-		puts += fmt.Sprintf("put -- %q %q\n", "/app/orders/"+name, value)
+		fmt.Fprintf(&puts, "put -- %q %q\n", "/app/orders/"+name, value)
 	}
-	h.Write("puts", puts+"\n\n")
+	h.Write("puts", "\n"+puts.String()+"\n\n")
 	run(`etcdctl put /app/orders/gone v; etcdctl del /app/orders/gone; etcdctl txn <puts`)
 	require.Equal(a.t, want, stored())
 	run(`etcdctl put /app/orders/lock holder --lease "$(etcdctl lease grant 3600 | cut -d ' ' -f 2)"`)
@@ -117,7 +119,8 @@ func (a *admin) bringBackFromHistory(h *lab.Host) {
 	a.wantRefusal(export+"head -n 30 deleted-keys >later/deleted-keys; cd later\n"+writeBack, h)
 	require.Len(a.t, stored(), 2)
 	// etcdctl txn has no timeout of its own, and waits forever for a server that rejects the connection.
-	const failLater = `timeout() { echo >>calls; test "$(wc -l <calls)" -le 3 || { unset ETCDCTL_{CERT,KEY}; set -- 1 "${@:2}"; }; command timeout "$@"; }`
+	const failLater = `timeout() { echo >>calls
+		test "$(wc -l <calls)" -le 3 || { unset ETCDCTL_{CERT,KEY}; set -- 1 "${@:2}"; }; command timeout "$@"; }`
 	a.wantRefusal(export+failLater+"\n"+writeBack, h)
 	partial := stored()
 	require.Greater(a.t, len(partial), 2)
