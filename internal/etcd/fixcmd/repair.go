@@ -18,13 +18,14 @@ func (c Commands) Repair(voters []etcdclient.Health, differing etcdclient.Member
 		}
 	}
 	check := "check your keys on " + strings.Join(majority, ", ") + ": a member that was copied from a wrong one has the same hash"
+	const keep = "add .keep to the name of this cluster's oldest snapshot, which a save would prune after the repair"
 	if c.Pod { // A pod's command for a removal is etcdctl's, which neither compares the data nor clears an alarm.
 		return []string{
-			check, "if they are right, run kubectl etcdinit replace for the pod of " + etcdclient.NameOrID(differing) +
+			keep, check, "if they are right, run kubectl etcdinit replace for the pod of " + etcdclient.NameOrID(differing) +
 				", or etcdinit members remove " + differing.ID.String(),
 		}, nil
 	}
 	slices.Sort(endpoints)
-	return []string{check, "if they are right, remove " + etcdclient.NameOrID(differing) + ", which " + effect + ":"},
+	return []string{keep, check, "if they are right, remove " + etcdclient.NameOrID(differing) + ", which " + effect + ":"},
 		[]string{c.Remove(slices.Compact(endpoints), differing.ID.String())}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
@@ -175,4 +176,28 @@ func TestRunningCompactionOnlyDelaysAPromotion(t *testing.T) {
 		assert.True(t, f.Promoted)
 		assert.Zero(t, *compacting.left)
 	})
+}
+
+// After a compaction at the deletion of the last key, etcd 3.5.6 and 3.5.37 hash the same database differently.
+func TestHashesOfMembersWithoutKeysAreNoDifference(t *testing.T) {
+	for name, tt := range map[string]struct {
+		withoutKeys []types.ID
+		promoted    bool
+	}{
+		"no member has a key":   {withoutKeys: []types.ID{1, 2, clustertest.LearnerID}, promoted: true},
+		"the learner has a key": {withoutKeys: []types.ID{1, 2}},
+		"the voters have a key": {withoutKeys: []types.ID{clustertest.LearnerID}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := clustertest.New()
+			f.WithoutKeys = tt.withoutKeys
+			voters := etcdclient.Hash{Hash: 7, CompactRevision: 3}
+			f.Hashes = map[types.ID]etcdclient.Hash{1: voters, 2: voters, clustertest.LearnerID: {Hash: 8, CompactRevision: 3}}
+
+			_, err := run(t.Context(), t, f, time.Minute, fakeClock())
+
+			assert.Equal(t, tt.promoted, f.Promoted, "%s: %v", name, err)
+			assert.Equal(t, !tt.promoted, slices.Contains(f.Removed, clustertest.LearnerID), name)
+		})
+	}
 }

@@ -86,6 +86,12 @@ func TestMixedSchemesAreNamedAsTheCause(t *testing.T) {
 	}
 }
 
+func TestUnstartedVoterHasNoScheme(t *testing.T) {
+	secure := etcdclient.Member{ClientURLs: []string{"https://a:2379"}}
+	assert.Empty(t, schemeProblem([]etcdclient.Member{secure, {}}))
+	assert.NotEmpty(t, schemeProblem([]etcdclient.Member{secure, {ClientURLs: []string{"http://b:2379"}}}))
+}
+
 func TestLearnerIsConfirmedWithoutTraffic(t *testing.T) {
 	a, f := lostVoter(t)
 	f.Listed.Members[2].IsLearner = true
