@@ -59,6 +59,7 @@
         [[ ${user:=root} =~ ^(etcd|root)$ ]] || refuse "etcd runs as $user. Follow the steps by hand."
 
         directories=$(readlink /proc/$pid/fd/* | sed -nE 's,/member/(snap/db|wal/[^/]*\.wal)$|/[^/]*\.wal$,,p' | sort -u)
+        [ -n "$directories" ] || refuse "The main process of etcd.service has no open database. Follow the steps by hand."
         list() { sed -n "s/'/''/g; s/..*/'&',/p" | tr -d '\n'; }
         echo "user: $user"
         echo "started: '$(TZ=UTC show ExecMainStartTimestamp)'"
