@@ -49,7 +49,8 @@ func TestRolloutLeavesClientsAMember(t *testing.T) {
 	helm(t, ns, upgrade+changelog.code(t, "From v1.22.0", "--set minReadySeconds=0"))
 	untouched(t, ns, upgraded, "etcd-0", "etcd-1", "etcd-2")
 
-	leavesAMember(t, ns, certificate, func() { read(t, operationsPage).runIn(t, ns, "restart") })
+	restart := strings.NewReplacer("NAMESPACE", ns, "STATEFULSET", "etcd").Replace(read(t, operationsPage).block(t, "restart"))
+	leavesAMember(t, ns, certificate, func() { bash.succeeds(t, restart) })
 }
 
 // TestDrain evicts the pods as quickly as their budget allows, and then drains their nodes with the page's command.

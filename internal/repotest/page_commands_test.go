@@ -24,7 +24,10 @@ type pageGroup struct {
 var pageGroups = []pageGroup{
 	{[]string{"README.md"}, []string{"e2e/manual_readme_test.go"}},
 	{[]string{"deploy/compose/README.md"}, []string{"e2e/compose/run.sh"}},
-	{[]string{"docs/hosts/README.md"}, []string{"e2e/manual_readme_test.go", "e2e/hosts/run.sh", "e2e/hosts/units.sh", "e2e/hosts/playbook.sh"}},
+	{
+		[]string{"docs/hosts/README.md"},
+		[]string{"e2e/manual_readme_test.go", "e2e/hosts/run.sh", "e2e/hosts/units.sh", "e2e/hosts/playbook.sh"},
+	},
 	{[]string{"docs/hosts/kubeadm.md", "docs/recovery-kubeadm.md"}, []string{"e2e/hosts/*.sh"}},
 	{[]string{"docs/operations.md"}, []string{"e2e/manual_tasks_*", "e2e/manual_admin_test.go", "e2e/manual_peer_tls_test.go"}},
 	{

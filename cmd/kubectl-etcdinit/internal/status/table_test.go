@@ -7,12 +7,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/inspect"
 	"github.com/etcdinit/etcdinit/cmd/kubectl-etcdinit/internal/podstate"
 )
 
 func followerReading() reading {
-	return reading{Metrics: inspect.Metrics{Version: "3.6.18", HasLeader: true, Size: 1023 << 20, SizeInUse: 1001 << 20, Quota: 1536 << 20}}
+	return reading{Version: "3.6.18", HasLeader: true, Size: 1023 << 20, SizeInUse: 1001 << 20, Quota: 1536 << 20}
 }
 
 func TestRowsFitWithWholeNames(t *testing.T) {
