@@ -37,6 +37,7 @@ func TestFailedBackupLeadsToRepair(t *testing.T) {
 
 		text := w.succeeds("replace etcd-1", "data-etcd-1")
 		assert.Contains(t, text, "Warning: The data of etcd-1 differs from that of a majority.")
+		assert.Regexp(t, `(?s)add \.keep to the name.*Type the name of the PVC`, text)
 		assert.Contains(t, text, "Earlier snapshots may have the wrong data. To save a new one, run kubectl etcdinit snapshot save")
 		w.wantHealthy(oldCluster, clusterRevision)
 

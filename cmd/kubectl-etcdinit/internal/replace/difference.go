@@ -42,5 +42,6 @@ func (plan *replacement) withDifference(d output.Disk, finding string) {
 		q.Warnings = last.Warnings[1:] // The first describes the volume, whose checks do not find this kind of damage.
 	}
 	q.Warnings = append(q.Warnings, finding,
-		"The majority can be wrong too, if one of its members was copied from another. Answer no unless you have checked your keys there.")
+		"The majority can be wrong too, if one of its members was copied from another. Answer no unless you have checked your keys there.",
+		"If you have backups, first add .keep to the name of this cluster's oldest snapshot, which a save would prune after the repair.")
 }
