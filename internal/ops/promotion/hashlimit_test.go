@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdinit/etcdinit/internal/base/sleep"
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/keyhash"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 )
 
@@ -55,7 +56,7 @@ func TestSlowComparisons(t *testing.T) {
 			var starts []int
 			_, err := run(t.Context(), t, f, time.Hour, func(o *Options) {
 				o.Clock = func() time.Duration { return time.Since(began) }
-				o.Peers = func() (Hasher, error) {
+				o.Peers = func() (keyhash.Hasher, error) {
 					starts = append(starts, int(time.Since(began).Minutes()))
 					return slowHasher{hasher{f}, tt.each, tt.err}, nil
 				}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
 	"github.com/etcdinit/etcdinit/internal/etcd/etcdclient"
+	"github.com/etcdinit/etcdinit/internal/etcd/keyhash"
 	"github.com/etcdinit/etcdinit/internal/report/exit"
 	"github.com/etcdinit/etcdinit/internal/testkit/clustertest"
 	"github.com/etcdinit/etcdinit/internal/testkit/exittest"
@@ -132,7 +133,7 @@ func TestTimeoutDuringComparison(t *testing.T) {
 				}
 				_, err := run(t.Context(), t, f, tt.timeout, func(o *Options) {
 					fakeClock()(o)
-					o.Peers = func() (Hasher, error) { return slowHasher{hasher{f}, tt.hashTime, tt.hashErr}, nil }
+					o.Peers = func() (keyhash.Hasher, error) { return slowHasher{hasher{f}, tt.hashTime, tt.hashErr}, nil }
 				})
 				assert.Empty(t, f.Removed)
 				assert.Equal(t, tt.want == "", f.Promoted)
@@ -169,7 +170,7 @@ func TestRunningCompactionOnlyDelaysAPromotion(t *testing.T) {
 
 		_, err := run(t.Context(), t, f, time.Minute, func(o *Options) {
 			fakeClock()(o)
-			o.Peers = func() (Hasher, error) { return compacting, nil }
+			o.Peers = func() (keyhash.Hasher, error) { return compacting, nil }
 		})
 
 		require.NoError(t, err)
