@@ -68,7 +68,7 @@
         echo "adopted: $(grep -qz ^ETCDINIT_METRICS_FILE= /proc/$pid/environ && echo true || echo false)"
         echo "directories: [$(list <<<"$directories")]"
         echo "volumes: [$(xargs -rd '\n' -n 1 findmnt -no TARGET -T <<<"$directories" | sort -u | list)]"
-        echo "keys: [$(grep -soP '^\s*\K\w+(?=\s*=)' {{ env_file }} | list)]"
+        echo "keys: [$( (grep -soP '^\s*\K\w+(?=\s*=)' {{ env_file }}; show Environment | grep -oP '\bETCDINIT_\w+(?==)') | list)]"
         echo "metrics_url: '$(grep -soP -m 1 '^#?Environment=ETCD_LISTEN_METRICS_URLS=\K.*' {{ drop_in_file }} || echo http://0.0.0.0:2381)'"
         echo "metrics_in_unit: $(grep -qiE '^[^#]*listen.metrics.urls' /proc/$pid/cmdline $(show FragmentPath) $others && echo true || echo false)"
         if [ -e /etc/debian_version ]; then echo "package: etcdinit_*_$(dpkg --print-architecture).deb"; else echo "package: etcdinit-*.$(uname -m).rpm"; fi
@@ -208,7 +208,7 @@
     ansible.builtin.copy: {content: "", dest: "{{ item }}/.etcd-volume", mode: "0644", force: false}
     loop: "{{ member.volumes }}"
     when: "'ETCDINIT_REQUIRE_MARK' in missing | map(attribute='key')"
-  - name: Add the settings that etcdinit.env lacks
+  - name: Add the settings that neither etcdinit.env nor the unit has
     ansible.builtin.lineinfile: *setting
     loop: "{{ missing }}"
     diff: false # The file can contain secrets.

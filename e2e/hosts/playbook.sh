@@ -206,7 +206,7 @@ refused_while() {
 
 # host_refusals: these faults of the last host are found before the package is installed on any.
 host_refusals() {
-	local n=${machines[2]} reload='systemctl daemon-reload'
+	local n=${machines[2]} reload='systemctl daemon-reload' etcd=/usr/local/bin/etcd
 	refuses 'A variable is missing or invalid' -e etcdinit_kind=kubeadm
 	refuses 'Found 0 files named' -e etcdinit_packages=/nonexistent
 	refuses 'ExecStart= of etcd.service is not /usr/bin/etcd' -e etcdinit_kind=debian
@@ -217,8 +217,13 @@ host_refusals() {
 	refused_while "$n" "printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/etcd --log-level=secret-marker\n' >$drop_ins/a.conf; $reload" \
 		"sed 's/ --log.*//' $drop_ins/a.conf >$drop_ins/override.conf; rm $drop_ins/a.conf; $reload" 'ExecStart= of etcd.service is not /usr/local/bin/etcd'
 	refused_while "$n" : "rm $drop_ins/override.conf; $reload" 'override.conf would override the drop-in'
+	refused_while "$n" "printf '[Service]\nUser=admin\n' >$drop_ins/user.conf; $reload" "rm $drop_ins/user.conf; $reload" 'etcd runs as admin'
+	refused_while "$n" "mv $etcd $etcd.real; printf '#!/bin/sh\n$etcd.real\nexit\n' >$etcd; chmod 0755 $etcd
+		printf '[Service]\nNotifyAccess=all\n' >$drop_ins/notify.conf; $reload; systemctl restart etcd" \
+		"systemctl stop etcd; mv $etcd.real $etcd; rm $drop_ins/notify.conf; $reload; systemctl start etcd" 'has no open database'
 	refused_while "$n" "printf '[Service]\nEnvironment=TOKEN=secret-marker\n' >$drop_ins/etcdinit.conf" "rm -r $drop_ins" 'has your own lines \(2\)'
 	refused_while "$n" 'install -o etcd -g admin -m 0640 /dev/null /etc/etcd/client.key' 'rm /etc/etcd/client.key' 'lock out their users: /etc/etcd/client.key'
+	refused_while "$n" 'install -o etcd -m 0600 /dev/null /etc/etcd/0.wal' 'rm /etc/etcd/0.wal' 'lock out their users: /etc/etcd/0.wal'
 	refused_while "$n" "echo SNAPSHOT_LOCATION=s3://other/etcd >$settings" "rm $settings" 'has another SNAPSHOT_LOCATION'
 	refused_while "$n" 'systemctl stop etcd' 'systemctl start etcd' 'The cluster is not healthy: etcd.service is not running'
 	every test ! -e /usr/bin/etcdinit || fail "a refused run has installed the package"
@@ -273,11 +278,13 @@ with_playbook_kubespray() {
 		  PLUGIN_TOKEN: '${secret//\'/\'\'}'
 	END
 	sh_on 72 "mkdir /etc/etcd; printf 'OLD_TOKEN=secret-marker\n ETCDINIT_IF_RUNNING=join' >$settings"
+	sh_on 73 "mkdir -p $drop_ins; printf '[Service]\nEnvironment=ETCDINIT_IF_RUNNING=join\n' >$drop_ins/own.conf; systemctl daemon-reload"
 	start_writer
 	previews -vvv
 	first_run
 	[ "$(on 71 systemd-run --quiet --pipe -p EnvironmentFile=$settings printenv PLUGIN_TOKEN)" = "$secret" ] || fail "systemd reads another value than was set"
 	sh_on 72 "grep -x OLD_TOKEN=secret-marker $settings; test \"\$(grep IF_RUNNING $settings)\" = ' ETCDINIT_IF_RUNNING=join'"
+	sh_on 73 'grep -qzx ETCDINIT_IF_RUNNING=join "/proc/$(systemctl show etcd -P MainPID)/environ"'
 	rm "$dir/clone/group_vars/etcd.yaml" # A run without the keys must not remove them.
 	upgrade
 	stop_writer
