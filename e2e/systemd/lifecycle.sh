@@ -146,7 +146,7 @@ trust_new_ca() {
 	distribute new-ca.crt tls.crt tls.key
 	set_up trust "$operations"
 	restart_in_turn
-	set_up certificate "$operations" >/dev/null
+	set_up new-certificate "$operations" >/dev/null
 }
 
 client_trusts_both() {
