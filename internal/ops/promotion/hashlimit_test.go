@@ -18,7 +18,7 @@ import (
 
 // slowHasher takes the same time for each hash, and then fails with err if that is set.
 type slowHasher struct {
-	hasher
+	*clustertest.Fake
 	each time.Duration
 	err  error
 }
@@ -27,7 +27,7 @@ func (h slowHasher) Hash(ctx context.Context, m etcdclient.Member, revision int6
 	if err := errors.Join(sleep.For(ctx, h.each), h.err); err != nil {
 		return etcdclient.Hash{}, &etcdclient.Error{Reason: etcdclient.Unreachable, What: "ask " + m.Name, Err: err}
 	}
-	return h.hasher.Hash(ctx, m, revision)
+	return h.Fake.Hash(ctx, m, revision)
 }
 
 func TestSlowComparisons(t *testing.T) {
@@ -58,7 +58,7 @@ func TestSlowComparisons(t *testing.T) {
 				o.Clock = func() time.Duration { return time.Since(began) }
 				o.Peers = func() (keyhash.Hasher, error) {
 					starts = append(starts, int(time.Since(began).Minutes()))
-					return slowHasher{hasher{f}, tt.each, tt.err}, nil
+					return slowHasher{f, tt.each, tt.err}, nil
 				}
 			})
 			if f.Promoted != (tt.want == "") || len(f.Removed) > 0 || !strings.Contains(fmt.Sprint(err), tt.want) {

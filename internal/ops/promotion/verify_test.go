@@ -133,7 +133,7 @@ func TestTimeoutDuringComparison(t *testing.T) {
 				}
 				_, err := run(t.Context(), t, f, tt.timeout, func(o *Options) {
 					fakeClock()(o)
-					o.Peers = func() (keyhash.Hasher, error) { return slowHasher{hasher{f}, tt.hashTime, tt.hashErr}, nil }
+					o.Peers = func() (keyhash.Hasher, error) { return slowHasher{f, tt.hashTime, tt.hashErr}, nil }
 				})
 				assert.Empty(t, f.Removed)
 				assert.Equal(t, tt.want == "", f.Promoted)
@@ -150,12 +150,12 @@ func TestTimeoutDuringComparison(t *testing.T) {
 
 // compactingHasher gives a voter another hash at each of its first requests, as a running compaction does while no key exists.
 type compactingHasher struct {
-	hasher
+	*clustertest.Fake
 	left *uint32
 }
 
 func (c compactingHasher) Hash(ctx context.Context, m etcdclient.Member, revision int64) (etcdclient.Hash, error) {
-	h, err := c.hasher.Hash(ctx, m, revision)
+	h, err := c.Fake.Hash(ctx, m, revision)
 	if m.ID == 2 && *c.left > 0 {
 		h.Hash += *c.left
 		*c.left--
@@ -166,7 +166,7 @@ func (c compactingHasher) Hash(ctx context.Context, m etcdclient.Member, revisio
 func TestRunningCompactionOnlyDelaysAPromotion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := clustertest.New()
-		compacting := compactingHasher{hasher{f}, new(uint32(9))}
+		compacting := compactingHasher{f, new(uint32(9))}
 
 		_, err := run(t.Context(), t, f, time.Minute, func(o *Options) {
 			fakeClock()(o)
