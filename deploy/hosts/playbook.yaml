@@ -61,6 +61,7 @@
         directories=$(readlink /proc/$pid/fd/* | sed -nE 's,/member/(snap/db|wal/[^/]*\.wal)$|/[^/]*\.wal$,,p' | sort -u)
         [ -n "$directories" ] || refuse "The main process of etcd.service has no open database. Follow the steps by hand."
         list() { sed -n "s/'/''/g; s/..*/'&',/p" | tr -d '\n'; }
+        unit_settings() { show Environment | tr ' ' '\n'; show EnvironmentFiles | cut -d ' ' -f 1 | xargs -r grep -sh ETCDINIT_; }
         echo "user: $user"
         echo "started: '$(TZ=UTC show ExecMainStartTimestamp)'"
         echo "invocation: '$(show InvocationID)'"
@@ -68,7 +69,9 @@
         echo "adopted: $(grep -qz ^ETCDINIT_METRICS_FILE= /proc/$pid/environ && echo true || echo false)"
         echo "directories: [$(list <<<"$directories")]"
         echo "volumes: [$(xargs -rd '\n' -n 1 findmnt -no TARGET -T <<<"$directories" | sort -u | list)]"
-        echo "keys: [$( (grep -soP '^\s*\K\w+(?=\s*=)' {{ env_file }}; show Environment | grep -oP '\bETCDINIT_\w+(?==)') | list)]"
+        # The default marker file is set in etcdinit.env even if the unit has it, because rescue does not read the unit.
+        in_unit=$(unit_settings | grep -vw '\.etcd-volume' | grep -oP '^[\s"]*\KETCDINIT_\w+(?=\s*=)')
+        echo "keys: [$( (grep -soP '^\s*\K\w+(?=\s*=)' {{ env_file }}; echo "$in_unit") | list)]"
         echo "metrics_url: '$(grep -soP -m 1 '^#?Environment=ETCD_LISTEN_METRICS_URLS=\K.*' {{ drop_in_file }} || echo http://0.0.0.0:2381)'"
         echo "metrics_in_unit: $(grep -qiE '^[^#]*listen.metrics.urls' /proc/$pid/cmdline $(show FragmentPath) $others && echo true || echo false)"
         if [ -e /etc/debian_version ]; then echo "package: etcdinit_*_$(dpkg --print-architecture).deb"; else echo "package: etcdinit-*.$(uname -m).rpm"; fi

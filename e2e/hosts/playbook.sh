@@ -277,6 +277,7 @@ with_playbook_kubespray() {
 		  AWS_SECRET_ACCESS_KEY: $s3_secret
 		  PLUGIN_TOKEN: '${secret//\'/\'\'}'
 	END
+	sh_on 71 'echo ETCDINIT_IF_RUNNING=join >>/etc/etcd.env'
 	sh_on 72 "mkdir /etc/etcd; printf 'OLD_TOKEN=secret-marker\n ETCDINIT_IF_RUNNING=join' >$settings"
 	sh_on 73 "mkdir -p $drop_ins; printf '[Service]\nEnvironment=ETCDINIT_IF_RUNNING=join\n' >$drop_ins/own.conf; systemctl daemon-reload"
 	start_writer
@@ -284,7 +285,7 @@ with_playbook_kubespray() {
 	first_run
 	[ "$(on 71 systemd-run --quiet --pipe -p EnvironmentFile=$settings printenv PLUGIN_TOKEN)" = "$secret" ] || fail "systemd reads another value than was set"
 	sh_on 72 "grep -x OLD_TOKEN=secret-marker $settings; test \"\$(grep IF_RUNNING $settings)\" = ' ETCDINIT_IF_RUNNING=join'"
-	sh_on 73 'grep -qzx ETCDINIT_IF_RUNNING=join "/proc/$(systemctl show etcd -P MainPID)/environ"'
+	sh_every 'grep -qzx ETCDINIT_IF_RUNNING=join "/proc/$(systemctl show etcd -P MainPID)/environ"'
 	rm "$dir/clone/group_vars/etcd.yaml" # A run without the keys must not remove them.
 	upgrade
 	stop_writer
@@ -304,7 +305,8 @@ with_playbook_debian() {
 	unreachable_host
 	sh_on 81 "mkdir -p $drop_ins; printf '[Service]\nEnvironment=GODEBUG=x509sha1=1\n' >$drop_ins/go.conf; systemctl daemon-reload; systemctl restart etcd"
 	refuses x509sha1
-	sh_on 81 "rm $drop_ins/go.conf; systemctl daemon-reload; systemctl restart etcd"
+	sh_on 81 "rm $drop_ins/go.conf; printf '[Service]\nEnvironment=ETCDINIT_REQUIRE_MARK=.etcd-volume\n' >$drop_ins/own.conf
+		systemctl daemon-reload; systemctl restart etcd"
 	first_run
 	sh_every "test -e /var/lib/etcd/.etcd-volume; grep -x ETCDINIT_REQUIRE_MARK=.etcd-volume $settings"
 	upgrade
