@@ -61,7 +61,7 @@
         directories=$(readlink /proc/$pid/fd/* | sed -nE 's,/member/(snap/db|wal/[^/]*\.wal)$|/[^/]*\.wal$,,p' | sort -u)
         [ -n "$directories" ] || refuse "The main process of etcd.service has no open database. Follow the steps by hand."
         list() { sed -n "s/'/''/g; s/..*/'&',/p" | tr -d '\n'; }
-        unit_settings() { show Environment | tr ' ' '\n'; show EnvironmentFiles | cut -d ' ' -f 1 | xargs -r grep -sh ETCDINIT_; }
+        unit_settings() { show Environment | tr ' ' '\n'; grep -sh ETCDINIT_ /dev/null $(show EnvironmentFiles | cut -d ' ' -f 1); }
         echo "user: $user"
         echo "started: '$(TZ=UTC show ExecMainStartTimestamp)'"
         echo "invocation: '$(show InvocationID)'"
@@ -70,7 +70,7 @@
         echo "directories: [$(list <<<"$directories")]"
         echo "volumes: [$(xargs -rd '\n' -n 1 findmnt -no TARGET -T <<<"$directories" | sort -u | list)]"
         # The default marker file is set in etcdinit.env even if the unit has it, because rescue does not read the unit.
-        in_unit=$(unit_settings | grep -vw '\.etcd-volume' | grep -oP '^[\s"]*\KETCDINIT_\w+(?=\s*=)')
+        in_unit=$(unit_settings | grep -vP '=\W*\.etcd-volume\W*$' | grep -oP '^[\s"]*\KETCDINIT_\w+(?=\s*=)')
         echo "keys: [$( (grep -soP '^\s*\K\w+(?=\s*=)' {{ env_file }}; echo "$in_unit") | list)]"
         echo "metrics_url: '$(grep -soP -m 1 '^#?Environment=ETCD_LISTEN_METRICS_URLS=\K.*' {{ drop_in_file }} || echo http://0.0.0.0:2381)'"
         echo "metrics_in_unit: $(grep -qiE '^[^#]*listen.metrics.urls' /proc/$pid/cmdline $(show FragmentPath) $others && echo true || echo false)"

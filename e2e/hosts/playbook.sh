@@ -293,6 +293,7 @@ with_playbook_kubespray() {
 
 # Debian's hosts use the distribution's Ansible, a data volume and another mount point. One was adopted by hand, and one has a metrics flag.
 with_playbook_debian() {
+	local n
 	ansible_dir=$(dirname "$(command -v ansible-playbook)") overrides=(-e etcdinit_kind=debian -e 'etcdinit_location="/mnt/shared volume/etcd"')
 	debian_cluster 81 82 83
 	workstation etcd
@@ -307,8 +308,11 @@ with_playbook_debian() {
 	refuses x509sha1
 	sh_on 81 "rm $drop_ins/go.conf; printf '[Service]\nEnvironment=ETCDINIT_REQUIRE_MARK=.etcd-volume\n' >$drop_ins/own.conf
 		systemctl daemon-reload; systemctl restart etcd"
+	sh_on 83 "touch /var/lib/etcd/.etcd-volume-83; echo ETCDINIT_REQUIRE_MARK=.etcd-volume-83 >/etc/default/etcd-marker
+		mkdir -p $drop_ins; printf '[Service]\nEnvironmentFile=/etc/default/etcd-*\n' >$drop_ins/own.conf; systemctl daemon-reload"
 	first_run
-	sh_every "test -e /var/lib/etcd/.etcd-volume; grep -x ETCDINIT_REQUIRE_MARK=.etcd-volume $settings"
+	for n in 81 82; do sh_on $n "test -e /var/lib/etcd/.etcd-volume; grep -x ETCDINIT_REQUIRE_MARK=.etcd-volume $settings"; done
+	sh_on 83 'grep -qzx ETCDINIT_REQUIRE_MARK=.etcd-volume-83 "/proc/$(systemctl show etcd -P MainPID)/environ"'
 	upgrade
 	save by-the-service
 	stop_writer
