@@ -11,7 +11,7 @@ FROM ${BUILDER} AS build
 ARG GOPROXY
 ARG GOFLAGS
 ARG GONOSUMDB
-ARG VERSION=v1.23.0
+ARG VERSION=v1.24.0
 ARG REVISION=unknown
 ENV CGO_ENABLED=0 GOWORK=off
 WORKDIR /src
@@ -22,7 +22,7 @@ COPY . .
 RUN tools/compile -buildvcs=false -o /out/etcdinit ./cmd/etcdinit
 
 FROM scratch
-ARG VERSION=v1.23.0
+ARG VERSION=v1.24.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="etcdinit" \
       org.opencontainers.image.description="Boots an etcd cluster from DNS SRV records with one static configuration, as an init container" \

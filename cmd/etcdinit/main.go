@@ -21,7 +21,7 @@ import (
 
 // version is the version of this tree, so that "go install" gives the same one as "make build".
 // The linker can set another: -ldflags "-X main.version=v1.2.3".
-var version = "v1.23.0"
+var version = "v1.24.0"
 
 // revision is the commit, set in the same way where the build has no repository.
 var revision string //nolint:gochecknoglobals // the linker sets it

@@ -6,4 +6,4 @@ resources:
 - cronjob.yaml
 images:
 - name: ghcr.io/etcdinit/etcdinit
-  newTag: v1.23.0
+  newTag: v1.24.0

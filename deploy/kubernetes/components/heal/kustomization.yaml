@@ -15,7 +15,7 @@ configMapGenerator:
   - if-running=replace
 images:
 - name: ghcr.io/etcdinit/etcdinit
-  newTag: v1.23.0
+  newTag: v1.24.0
 patches:
 - path: sidecar.yaml
   target: {kind: StatefulSet|Deployment, labelSelector: app.kubernetes.io/name=etcd}

@@ -8,7 +8,7 @@ spec:
       initContainers:
       # Copy etcdinit to a shared volume, because the recovery runs etcdinit and etcd in the same container.
       - name: copy-program
-        image: ghcr.io/etcdinit/etcdinit:v1.23.0
+        image: ghcr.io/etcdinit/etcdinit:v1.24.0
         imagePullPolicy: IfNotPresent
         args: [copy-self, /recovery/etcdinit]
         terminationMessagePolicy: FallbackToLogsOnError

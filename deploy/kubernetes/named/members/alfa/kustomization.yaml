@@ -13,6 +13,6 @@ patches:
     - {op: add, path: /spec/template/spec/hostname, value: alfa}
 images:
 - name: ghcr.io/etcdinit/etcdinit
-  newTag: v1.23.0
+  newTag: v1.24.0
 - name: gcr.io/etcd-development/etcd
   newTag: v3.6.18
