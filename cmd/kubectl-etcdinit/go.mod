@@ -5,17 +5,17 @@ go 1.27.0
 toolchain go1.27.5
 
 require (
-	github.com/spf13/cobra v1.10.2
-	github.com/spf13/pflag v1.1.0
-	github.com/stretchr/testify v1.12.1
-	golang.org/x/term v0.49.0
-	gopkg.in/evanphx/json-patch.v4 v4.13.0
-	k8s.io/api v0.38.0
-	k8s.io/apimachinery v0.38.0
-	k8s.io/cli-runtime v0.38.0
-	k8s.io/client-go v0.38.0
-	k8s.io/component-helpers v0.38.0
-	sigs.k8s.io/yaml v1.6.0
+	github.com/spf13/cobra v1.10.2 // kubectl's command-line conventions
+	github.com/spf13/pflag v1.1.0 // cobra's flag type, in tests
+	github.com/stretchr/testify v1.12.1 // assertions in tests
+	golang.org/x/term v0.49.0 // recognises a terminal
+	gopkg.in/evanphx/json-patch.v4 v4.13.0 // applies patches as the Kubernetes API does, in tests
+	k8s.io/api v0.38.0 // Kubernetes' object types
+	k8s.io/apimachinery v0.38.0 // the metadata and errors of Kubernetes' objects
+	k8s.io/cli-runtime v0.38.0 // kubectl's connection flags
+	k8s.io/client-go v0.38.0 // requests to the Kubernetes API
+	k8s.io/component-helpers v0.38.0 // matches a volume's node affinity as the scheduler does
+	sigs.k8s.io/yaml v1.6.0 // reads manifests as Kubernetes does, in tests
 )
 
 require (

@@ -136,7 +136,8 @@ type Query struct {
 	At   time.Time
 }
 
-// Script is a DNS server whose answers come from a Go function.
+// Script is a DNS server whose answers come from a Go function. Unlike internal/testkit/nameserver, it listens inside a
+// network namespace, and can return a different answer to each host.
 type Script struct {
 	lab *Lab
 

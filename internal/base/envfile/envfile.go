@@ -1,5 +1,6 @@
 // Package envfile parses a file as systemd parses an EnvironmentFile, following systemd.exec(5). Unlike
-// in a shell, nothing is expanded, and a # after a value is part of the value.
+// in a shell, nothing is expanded, and a # after a value is part of the value. The libraries for .env files
+// expand variables and end a value at #, so they cannot be used.
 package envfile
 
 import (

@@ -1,4 +1,5 @@
-// Package shell quotes and splits words for a POSIX shell.
+// Package shell quotes and splits words for a POSIX shell. It quotes a word only if it needs quotes, and can split a
+// credential_process without running a shell.
 package shell
 
 import (

@@ -47,7 +47,7 @@ func restartRows() []Row {
 		{
 			Rule: RuleRestartAsk, when: all(anyData, func(in *Input) bool { return in.Restart.MustAskPeers }), Step: StepAskPeers,
 			disk: "data, also of a removed member that may join again", peers: "not asked yet; `--restart-check=all`",
-			outcome: "they are asked once, see [the restart check](restart.md)",
+			outcome: "they are asked once, see docs/design/restart.md",
 		},
 		{
 			Rule: RuleCopyCached, when: all(data, found(verdict.Duplicate), cacheMayExpire), Step: StepAwaitDiscovery,
