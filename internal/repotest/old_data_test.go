@@ -20,11 +20,12 @@ import (
 // A directory that the script misses keeps all keys, unencrypted.
 func TestDeleteOldDataCoversWhatIsMovedAside(t *testing.T) {
 	enterRoot(t)
-	old := []string{seedfile.OldDataPrefix + "1", ".etcdinit-rebirth", "member.aside-x1Y2", "member.old"}
+	old := []string{".etcdinit-rebirth", "member.aside-x1Y2", "member.old"}
 	for _, row := range regexp.MustCompile("(?m)^\\| `(etcdinit-[a-z-]+)<").FindAllStringSubmatch(read(t, "docs/design/files.md"), -1) {
 		old = append(old, row[1]+"1")
 	}
 	require.Contains(t, old, "etcdinit-withdrawn-1")
+	require.Contains(t, old, seedfile.OldDataPrefix+"1")
 	for suffix := range suffixesInHints(t) {
 		if suffix != "not-etcd" {
 			old = append(old, "member."+suffix, "member."+suffix+"-2")

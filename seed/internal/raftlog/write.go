@@ -35,7 +35,15 @@ func SegmentSize() int64 { return wal.SegmentSizeBytes }
 // Write makes the directory dir, which must not exist, with the one segment that a stock etcd
 // has written before its first vote: metadata, the empty snapshot, one ConfChange for each
 // member, and the state {term 1, vote 0, commit N}. members must be in ascending order of
-// their IDs. The caller makes it durable.
+// their IDs. The caller makes it durable. etcd's own wal package writes these records:
+//
+//	crc        0
+//	metadata   {member ID, cluster ID}
+//	snapshot   {index 0, term 0}
+//	entry 1…N  term 1, ConfChange AddNode or AddLearnerNode,
+//	           with {"id","peerURLs","isLearner","name"} as JSON; no client URLs
+//	state      {term 1, vote 0, commit N}
+//	zeros      to the preallocated length
 func Write(dir string, id Identity, members []*membership.Member) error {
 	return create(dir, id, func(w *wal.WAL) error { return bootstrap(w, members) })
 }
