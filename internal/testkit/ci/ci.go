@@ -1,8 +1,40 @@
 // Package ci lets a test declare in which stages of .ci/run it runs. A test without a declaration runs
-// wherever its whole package is tested. e2e/README.md has the table.
+// wherever its whole package is tested.
 //
 // tools/stagetests finds the calls of OnlyIn and AlsoIn in the source. They must be in the test or in
 // a helper in the same package's test files, and must name the stage by its constant.
+//
+// # Unit tests
+//
+// A test that declares nothing runs in go test ./... and in the stage test. For some packages it also runs in race, and
+// for most packages in the full stage slow, with -race. These calls change that:
+//
+//   - lengthy.Skip, for a test that starts etcd, compiles or waits for seconds: go test -short skips the test.
+//   - lengthy.LeaveToCI: outside the stages, the test runs only if -run selects it.
+//   - lengthy.Cases: the test tries a few cases, and all cases in slow.
+//   - [NotWithRaceDetector]: of the stages, only test runs it.
+//   - [AlsoIn]: the test also runs in that stage.
+//   - [OnlyIn]: the test runs only in that stage, and not in a plain go test.
+//
+// Some directories have their own stages:
+//
+//   - A test in deploy that runs Helm or kustomize runs in chart, and in a plain go test if the tool is built or
+//     installed. The full stage kubernetes runs TestChart… with Helm 4.
+//   - The kubectl plugin's tests run in test. go test -C cmd/kubectl-etcdinit runs a sample of the simulations, or all
+//     cases of the tests that -run selects.
+//   - The tests of a discovery plugin's separate module run only in the full stage sdk.
+//
+// # End-to-end tests
+//
+// A test with the build tag e2e that declares nothing runs in the full stage scenarios, if it is under e2e or in
+// etcdconf. Only e2e/flags runs in the default stage e2e, and in the full stage matrix. In package e2e, these calls
+// change that:
+//
+//   - forEveryChange: the test runs in the stage e2e instead of scenarios.
+//   - forEveryChangeIf: the test runs in e2e if the condition is true, and otherwise in scenarios.
+//   - minors or someMinors: the test also runs in matrix, with every etcd minor version.
+//
+// A test with the build tag kubernetes, or a shell script in e2e, runs only in the full stage for its platform.
 package ci
 
 import (
