@@ -57,7 +57,7 @@ generate: ## regenerate the golden files, the tables in the docs and the files c
 	UPDATE_GENERATED=1 $(GO) test -C cmd/kubectl-etcdinit -count=1 -run TestReleasedCommandLine .
 
 .PHONY: lint
-lint: ## run golangci-lint, go mod tidy, shellcheck, flake8 and mypy
+lint: ## run golangci-lint, go mod tidy, shellcheck, flake8, mypy and ansible-lint
 	bash .ci/run lint
 
 .PHONY: race

@@ -2,14 +2,15 @@
 # run.sh: the pages in docs/hosts and their recoveries, word for word, with the built package. Each kind of
 # host gets three booted Debian machines whose etcd, with TLS, runs before etcdinit is installed.
 # The kind "procedures" runs kubeadm's own join, upgrade and reset on two more machines. The kinds that
-# begin with "playbook_" use deploy/hosts/playbook.yaml instead of the steps by hand.
+# begin with "playbook_" use deploy/hosts/playbook.yaml instead of the steps by hand, and those with "create" test create.yaml.
 #
 #   ETCDINIT_TEST_ONLY      only these kinds, of: debian kubespray autobase kubeadm procedures
-#                           playbook_debian playbook_kubespray playbook_autobase
-#   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/hosts-root.tar)
+#                           playbook_debian playbook_kubespray playbook_autobase playbook_released playbook_rpm
+#                           create create_refusals create_takeover
+#   ETCDINIT_SYSTEMD_ROOT   keep the Debian root in this archive (.cache/systemd/hosts-root.tar), and one with rpm beside it
 #
-# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool, ssh, ansible-playbook,
-# apt-get for Debian's etcd and node_exporter, and the tools ansible, etcd-3.5, etcd-3.6, kubeadm, nfpm and seaweedfs (tools/build).
+# Needs root, systemd-nspawn, mmdebstrap, ip, nsenter, openssl, age, curl, containerd, runc, prometheus, promtool, ssh, ansible-playbook, dnsmasq,
+# apt-get for Debian's etcd and node_exporter, and the tools ansible, etcd-3.5, etcd-3.6, etcd-3.7, kubeadm, nfpm and seaweedfs (tools/build).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "e2e/hosts: needs root" >&2; exit 20; }
@@ -30,7 +31,7 @@ finish() {
 	done
 	lab_down || true
 	if [ "$1" = 0 ]; then rm -rf "$dir"; else
-		rm -rf "${dir:?}"/base "$dir"/*/{tree,work,upper/usr}
+		rm -rf "${dir:?}"/{base,extra-base} "$dir"/*/{tree,work,upper/usr}
 		echo "e2e/hosts: the logs and what the machines wrote are in $dir" >&2
 	fi
 	exit "$1"
@@ -53,8 +54,14 @@ packages=$dir/packages
 . e2e/hosts/kubeadm.sh
 # shellcheck source=e2e/hosts/procedures.sh
 . e2e/hosts/procedures.sh
+# shellcheck source=e2e/hosts/workstation.sh
+. e2e/hosts/workstation.sh
 # shellcheck source=e2e/hosts/playbook.sh
 . e2e/hosts/playbook.sh
+# shellcheck source=e2e/hosts/rollback.sh
+. e2e/hosts/rollback.sh
+# shellcheck source=e2e/hosts/create.sh
+. e2e/hosts/create.sh
 
 # The nodes of kubeadm follow two pages, whose blocks have different names.
 kubeadm_pages=$dir/kubeadm-pages.md
@@ -149,7 +156,7 @@ stop_machines() {
 	machines=()
 }
 
-# before_the_prefix: the package alone gives the daily commands and both timers. FILE has etcd's settings.
+# before_the_prefix: the package alone gives the daily commands and both services. FILE has etcd's settings.
 before_the_prefix() {
 	local n backups first=${machines[0]} location=SNAPSHOT_LOCATION=/var/backups/etcd/snapshots
 	case $kind in
@@ -167,7 +174,7 @@ before_the_prefix() {
 		[ "$n" != "${machines[2]}" ] || location+=/
 		sh_on "$n" "$backups"
 		[ "$(on "$n" grep ^SNAPSHOT_LOCATION= /etc/etcd/etcdinit.env)" = "$location" ] || fail "machine $n does not have only $location"
-		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; systemctl is-active etcdinit-defrag.timer'
+		sh_on "$n" 'systemctl is-active etcdinit-snapshot.timer; ! systemctl is-enabled etcdinit-defrag.timer'
 	done
 	[ "$(find "$dir/shared/snapshots" -type f | wc -l)" = 1 ] || fail "the services did not save exactly one snapshot"
 	sh_on "$first" 'etcdinit snapshot save; etcdinit defrag --min-free 0'
@@ -192,7 +199,7 @@ forecast() {
 s3_with_encryption() {
 	local n
 	bucket=s3://backups/$kind
-	[ ${#servers[@]} != 0 ] || s3_up
+	[ -d "$dir/s3" ] || s3_up
 	for n in "${machines[@]}"; do
 		sed -n '/^\[default\]$/,/^aws_secret/p' docs/backup-reference.md | sed "s/KEY-ID/$s3_id/; s/SECRET/$s3_secret/" >"$dir/$n/tree/etc/etcd/aws-credentials"
 	done
@@ -262,7 +269,7 @@ delete_old_data() {
 
 # run_kinds KIND...: test these kinds, one after another.
 run_kinds() {
-	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45 61 62 63 71 72 73 81 82 83
+	lab_net 11 12 13 21 22 23 31 32 33 41 42 43 44 45 {61..67} 71 72 73 81 82 83 {91..94} {101..104} {111..116}
 	for kind in "$@"; do
 		page=docs/hosts/README.md
 		[ "$kind" != kubeadm ] || page=$kubeadm_pages
@@ -299,9 +306,12 @@ run_beside() {
 	other_labs+=($!)
 }
 
-# The three labs take about equally long. kubeadm's mostly waits for its kubelets.
+# The labs take about equally long. kubeadm's mostly waits for its kubelets.
+build_released_packages
+unpack_extra_root
 run_beside kubeadm
 run_beside playbook_autobase playbook_kubespray playbook_debian
+run_beside create create_refusals create_takeover playbook_released playbook_rpm
 run_kinds debian kubespray autobase procedures
 for pid in "${other_labs[@]}"; do wait "$pid"; done
 other_labs=()

@@ -26,8 +26,9 @@ var pageGroups = []pageGroup{
 	{[]string{"deploy/compose/README.md"}, []string{"e2e/compose/run.sh"}},
 	{
 		[]string{"docs/hosts/README.md"},
-		[]string{"e2e/manual_readme_test.go", "e2e/hosts/run.sh", "e2e/hosts/units.sh", "e2e/hosts/playbook.sh"},
+		[]string{"e2e/manual_readme_test.go", "e2e/hosts/run.sh", "e2e/hosts/units.sh", "e2e/hosts/workstation.sh"},
 	},
+	{[]string{"docs/ansible.md"}, []string{"e2e/hosts/workstation.sh", "e2e/hosts/create.sh"}},
 	{[]string{"docs/hosts/kubeadm.md", "docs/recovery-kubeadm.md"}, []string{"e2e/hosts/*.sh"}},
 	{[]string{"docs/operations.md"}, []string{"e2e/manual_tasks_*", "e2e/manual_admin_test.go", "e2e/manual_peer_tls_test.go"}},
 	{
