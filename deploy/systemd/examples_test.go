@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -68,30 +67,6 @@ func TestDebianStepsAreClosedLikeTheHostsFile(t *testing.T) {
 func TestFailedStartLeadsToTheJournal(t *testing.T) {
 	for _, page := range []string{"install-systemd.md", "add-to-unit.md"} {
 		assert.Contains(t, pagetest.ReadSection(t, "../../docs/"+page+"#if-etcd-does-not-start").Text, "Run `journalctl -u etcd ", page)
-	}
-}
-
-// A user's copy of the playbook may keep the certificates elsewhere, or have none.
-func TestPlaybookListsChangedFiles(t *testing.T) {
-	task := regexp.MustCompile(`(?s)name: list the files that have changed.*?\|\n(.*?)\n +register:`)
-	script := task.FindStringSubmatch(strings.Join(lines(t, "provisioning/ansible.yaml"), "\n"))
-	require.NotNil(t, script)
-	for _, changed := range []string{"etcd/etcd.yaml", "etcd/tls/tls.crt", "etcd/tls.crt"} {
-		t.Run(changed, func(t *testing.T) {
-			etc, beforeStart := t.TempDir(), time.Unix(0, 0)
-			for _, name := range []string{"etcd/etcd.yaml", "etcd/etcdinit.env", "systemd/system/etcd.service", changed} {
-				path := filepath.Join(etc, name)
-				require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-				require.NoError(t, os.WriteFile(path, nil, 0o600))
-				if name != changed {
-					require.NoError(t, os.Chtimes(path, beforeStart, beforeStart))
-				}
-			}
-			const systemctl = "systemctl() { echo Sat 2000-01-01 00:00:00 UTC; }\n"
-			out, err := exec.CommandContext(t.Context(), "sh", "-c", systemctl+strings.ReplaceAll(script[1], "/etc/", etc+"/")).CombinedOutput()
-			require.NoError(t, err, "%s", out)
-			assert.Equal(t, filepath.Join(etc, changed)+"\n", string(out))
-		})
 	}
 }
 

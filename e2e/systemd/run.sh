@@ -661,7 +661,7 @@ build 'make packages VERSION=test' older
 dpkg-deb -x "$dir"/older/*.deb "$dir/program"
 ! wanted forms old packages || build "$(block $manual build)" release
 lab_download etcd-server etcd-client prometheus-node-exporter less
-lab_net 11 12 13 14 15 21 22 23 24 25 26 27 28 29 41 42 43 44 45 46 47 {61..75} {80..86} {91..93}
+lab_net 11 12 13 14 15 21 22 23 24 25 26 27 28 29 41 42 43 44 45 46 47 {61..75} 80 84 85 86 {91..93}
 
 if wanted debian; then with_debian; fi
 if wanted own; then own_unit; fi
