@@ -194,8 +194,18 @@ autobase_cluster() {
 	sh_every 'chown -R etcd: /etc/etcd; chmod 0750 /etc/etcd; chmod 0400 /etc/etcd/tls/*-key.pem; systemctl start etcd'
 }
 
+# outside_the_group N COMMAND...: run a check while etcd's user is not in the group etcd, and again while only the running etcd is not.
+outside_the_group() {
+	sh_on "$1" 'usermod -g nogroup etcd; systemctl restart etcd'
+	"${@:2}"
+	sh_on "$1" 'usermod -g etcd etcd'
+	"${@:2}"
+	sh_on "$1" 'test -z "$(find /etc/etcd ! -user etcd)"; systemctl restart etcd'
+}
+
 with_autobase() {
 	autobase_cluster 31 32 33
+	outside_the_group 33 refused 33 "$(commands give-to-root)"
 	sh_every "$(commands give-to-root)"
 	sh_every 'test -z "$(find /etc/etcd ! -user root -o -perm /go=w)"'
 	adopt /etc/etcd/etcd.conf
@@ -217,6 +227,7 @@ restore_automatically() {
 # start_over FILE: after the page's commands, each member restarts with its data, and a playbook that deletes the data gets an empty cluster.
 start_over() {
 	local n
+	sh_every 'systemctl enable --now etcdinit-defrag.timer'
 	for n in "${machines[@]}"; do
 		sh_on "$n" "$(block docs/operations.md detach)"
 		sh_on "$n" 'systemctl is-active etcd; systemctl restart etcd'
