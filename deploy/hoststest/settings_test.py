@@ -37,6 +37,15 @@ class EnvFile(Case):
             with self.assertRaisesRegex(host.Failure, "Each key"):
                 settings.as_text({name: "1"})
 
+    def test_the_data_cannot_move(self) -> None:
+        for name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR"):
+            self.assertRaisesRegex(host.Failure, "without data", settings.as_text, {name: "/srv/etcd"})
+
+    def test_an_empty_location_is_filled(self) -> None:
+        self.patch(host, "ENV_FILE", self.write("etcdinit.env", "SNAPSHOT_LOCATION=\n"))
+        request = plan.Request("debian", "s3://backups", None, {}, [], "", "", {}, creating=False, secrets={})
+        self.assertIn("SNAPSHOT_LOCATION=s3://backups\n", plan.build_env_file(request, {}, {}, has_password=False))
+
     def test_merge_replaces_the_line_that_counts(self) -> None:
         self.assertEqual("A=2\nA='x y'\n", settings.merge("A=2\n A = 1\n", {"A": "x y"}))
         self.assertEqual("#A=2\nB=1\nA=2\n", settings.merge("#A=2\nB=1", {"A": "2"}))
@@ -88,6 +97,18 @@ class DropIn(Case):
 
 
 class Etcd(Case):
+    def test_a_file_that_is_newer_than_the_start_needs_a_restart(self) -> None:
+        self.patch(host, "PROGRAM", self.write("etcdinit"))
+        # The weekday is not in the language of this process, as under another locale.
+        self.assertTrue(unit("ExecMainStartTimestamp=Sam 2000-01-01 00:00:00 UTC").started_before_change_of(__file__))
+        self.assertFalse(unit("ExecMainStartTimestamp=Fri 2100-01-01 00:00:00 UTC").started_before_change_of(__file__))
+
+    def test_the_version_is_asked_with_the_running_etcds_architecture(self) -> None:
+        etcd = unit()
+        self.patch(etcd, "process_variables", lambda: {"ETCD_UNSUPPORTED_ARCH": "arm64"})
+        self.patch(host, "run", lambda *command: " ".join(command))
+        self.assertIn(" ETCD_UNSUPPORTED_ARCH=arm64 ", plan.version_output(etcd, "/usr/bin/etcd"))
+
     def test_version(self) -> None:
         for version in ("3.4.23", "3.10.0", "4.0.1"):
             plan.check_version(f"etcd Version: {version}\nGo Version: go1.3.1\n")

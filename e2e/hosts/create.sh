@@ -112,7 +112,7 @@ all_hosts_rebuilt() {
 	bare_machines "${machines[@]}"
 	plays fails "${machines[*]}"
 	saw 'status 42'
-	sh_every 'test -z "$(find /var/lib/etcd -name member)"'
+	sh_every 'test -z "$(find /var/lib/etcd -name member)"; ! systemctl is-enabled etcd'
 	sh_every "$(recovery_commands restore)"
 	sh_every "$(recovery_commands start)"
 	sh_every "$(recovery_commands restore-finish)"
@@ -206,6 +206,7 @@ resumed_first_run() {
 	machines=("${all[@]}")
 	dns_down
 	sh_every 'mount --bind /var/lib/etcd /var/lib/etcd' # the data volume
+	sh_on "$last" 'echo wrong >/usr/bin/etcd' # as after a run with the archive for another architecture
 	on "$last" systemd-run --quiet --unit=occupant python3 -m http.server --directory /nonexistent 2379
 	plays fails "${machines[*]}" --forks 1 -vvv --diff -e etcdinit_metrics_url=
 	saw 'etcd has not started'

@@ -56,6 +56,7 @@ workstation() {
 		remote_user = admin
 		private_key_file = $dir/clone/key
 		timeout = 60
+		internal_poll_interval = 0.02
 		interpreter_python = /usr/bin/python3
 		[ssh_connection]
 		pipelining = true

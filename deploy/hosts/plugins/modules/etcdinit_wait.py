@@ -1,6 +1,7 @@
 """Wait until a new member runs and all members are healthy voters, and return what is still missing at the timeout.
 
-The module fails as soon as the start has failed in a way that a retry does not fix.
+The module fails as soon as the start has failed in a way that a retry does not fix. It then disables the unit.
+Otherwise a start that was refused beside snapshots could succeed after a reboot, before their volume is mounted.
 """
 
 import time
@@ -13,6 +14,7 @@ from ..module_utils.etcdinit import cluster, host, service
 def problem(size: int) -> str:
     etcd = service.show()
     if etcd.has_failed():
+        host.run("systemctl", "disable", "etcd")
         raise host.Failure(f"etcd has not started. {etcd.start_error()}")
     if not etcd.running:
         return etcd.unit.get("StatusText") or "etcd is starting."

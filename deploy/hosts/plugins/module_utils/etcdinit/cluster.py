@@ -41,7 +41,7 @@ class Client:
             time.sleep(1)
 
     def is_the_only_unhealthy_member(self, etcd: Service) -> bool:
-        """A failed request proves nothing, so this is false unless each other member is known to be healthy."""
+        """A failed request proves nothing about the other members, so each must be known to be healthy."""
         report = json.loads(self.attempt("members").stdout or "{}")
         if report.get("healthy", 0) != self.size - 1:
             return False

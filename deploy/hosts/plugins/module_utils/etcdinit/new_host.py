@@ -24,8 +24,8 @@ def check_no_data(data_dir: str, wal_dir: str) -> None:
         found = [path for path in found if path not in own]
     if found:
         raise host.Failure(
-            f"etcd is not running, but {found[0]} contains a member's data, "
-            "so start etcd yourself or follow docs/recovery.md."
+            f"etcd is not serving, but {found[0]} contains a member's data, so follow docs/recovery.md, "
+            "or start etcd yourself if it is only stopped and no data was moved."
         )
 
 

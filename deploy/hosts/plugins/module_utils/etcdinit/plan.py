@@ -54,7 +54,7 @@ def make(request: Request) -> Plan:
     if request.kind == "systemd" and etcd.exists and etcd.command != OWN_COMMAND:
         raise host.Failure(
             f"This host has another etcd ({etcd.unit.get('FragmentPath')}), so adopt it with its own etcdinit_kind, "
-            "or remove it."
+            "or remove it if it has no data that you need."
         )
     if etcd.running:
         return for_member(request, etcd)
@@ -89,7 +89,7 @@ def for_member(request: Request, etcd: service.Service) -> Plan:
         drop_in.check_no_own_lines(old, new + host.read(f"/usr/share/etcdinit/hosts/{request.kind}.conf"))
         etcd_files = {host.ENV_FILE: env_file, host.DROP_IN: new}
         runs_etcdinit = "ETCDINIT_METRICS_FILE" in etcd.process_variables()  # The drop-in sets this.
-    check_version(host.run("runuser", "-u", etcd.user, "--", "env", "-i", program, "--version"))
+    check_version(version_output(etcd, program))
     check_port(metrics_url, etcd.pid)
 
     wanted: Dict[str, Optional[str]] = {}
@@ -125,8 +125,11 @@ def for_new_host(request: Request, etcd: service.Service) -> Plan:
 
 def build_env_file(request: Request, defaults: Dict[str, str], variables: Dict[str, str], has_password: bool) -> str:
     old, given = host.read(host.ENV_FILE), settings.as_text(request.settings)
-    check_location(request.location, host.assignments(old).get("SNAPSHOT_LOCATION", ""))
-    defaults = {"SNAPSHOT_LOCATION": request.location, "ETCDINIT_IF_RUNNING": "replace", **defaults}
+    current_location = host.assignments(old).get("SNAPSHOT_LOCATION", "")
+    check_location(request.location, current_location)
+    if not current_location:
+        given = {"SNAPSHOT_LOCATION": request.location, **given}
+    defaults = {"ETCDINIT_IF_RUNNING": "replace", **defaults}
     if request.kind == "systemd":
         given = {"ETCDINIT_SIZE": str(len(request.hosts)), **given}
         if has_password and "ETCDINIT_PASSWORD" not in {*variables, *given}:
@@ -172,6 +175,12 @@ def check_user(etcd: service.Service) -> None:
         raise host.Failure(
             "etcd does not run in the group etcd, so add its user to that group, and restart one member at a time."
         )
+
+
+def version_output(etcd: service.Service, program: str) -> str:
+    """On some architectures, such as 3.4 on arm64, etcd exits at once without this variable."""
+    variable = f"ETCD_UNSUPPORTED_ARCH={etcd.process_variables().get('ETCD_UNSUPPORTED_ARCH', '')}"
+    return host.run("runuser", "-u", etcd.user, "--", "env", "-i", variable, program, "--version")
 
 
 def check_version(output: str) -> None:

@@ -52,7 +52,8 @@ class Service:
 
     def started_before_change_of(self, *paths: str) -> bool:
         """Report whether etcdinit or one of these files is missing, or has changed since etcd started."""
-        started = calendar.timegm(time.strptime(self.unit["ExecMainStartTimestamp"], "%a %Y-%m-%d %H:%M:%S UTC"))
+        without_weekday = self.unit["ExecMainStartTimestamp"].partition(" ")[2]  # Python would expect the locale's.
+        started = calendar.timegm(time.strptime(without_weekday, "%Y-%m-%d %H:%M:%S UTC"))
         try:  # A package gives its files the time of its build, so the program's st_mtime says nothing.
             changed = max(os.stat(host.PROGRAM).st_ctime, *(os.stat(path).st_mtime for path in paths))
         except FileNotFoundError:

@@ -14,6 +14,8 @@ def as_text(settings: Mapping[str, object]) -> Dict[str, str]:
     for name, value in settings.items():
         if name == "SNAPSHOT_LOCATION" or not re.fullmatch(r"[A-Z][A-Za-z0-9_]*", name):
             raise host.Failure("Each key of etcdinit_settings must name a variable other than SNAPSHOT_LOCATION.")
+        if name in ("ETCD_DATA_DIR", "ETCD_WAL_DIR"):
+            raise host.Failure(f"{name} cannot be in etcdinit_settings, because a member would restart without data.")
         if type(value) not in (str, int):  # YAML reads off as false, and 1.10 as 1.1.
             raise host.Failure(f"YAML has not read {name} in etcdinit_settings as text, so put its value in quotes.")
         if re.search(r"[\r\n\0]", str(value)):

@@ -9,8 +9,8 @@
   ansible.builtin.assert:
     that: etcdinit_lacking | length == 0
     fail_msg: >-
-      This host would lack {{ etcdinit_lacking | join(', ') }}, so add that to etcdinit_settings, or delete it from the
-      members' etcdinit.env.
+      This host would lack {{ etcdinit_lacking | join(', ') }}, so delete that from the members' etcdinit.env if it is
+      left over from a recovery, and otherwise add it to etcdinit_settings.
     quiet: true
   vars:
     etcdinit_lacking: >-

@@ -17,7 +17,9 @@
 - name: Check that the run includes the whole group
   ansible.builtin.assert:
     that: ansible_play_hosts | sort == etcdinit_hosts | sort
-    fail_msg: The run must include each of the {{ etcdinit_hosts | length }} members in the group, so omit --limit.
+    fail_msg: >-
+      The run must include each of the {{ etcdinit_hosts | length }} members in the group, so omit --limit, and name
+      one cluster's group with -e etcdinit_group=GROUP if necessary.
     quiet: true
   run_once: true # noqa: run-once[task]
 

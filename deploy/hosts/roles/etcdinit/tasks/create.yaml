@@ -49,6 +49,12 @@
   diff: false
   when: "'root-password' in etcdinit_secret_digests"
 
+- name: Enable the members that were started by hand, as for a restore
+  ansible.builtin.systemd:
+    name: etcd
+    enabled: true
+  when: etcdinit_member.running
+
 - name: Start the new members
   ansible.builtin.import_tasks: start.yaml
   when: not etcdinit_member.running and not ansible_check_mode

@@ -1,11 +1,11 @@
-- name: Install etcd and etcdctl, but never upgrade them
+- name: Install etcd and etcdctl
   ansible.builtin.unarchive:
     src: "{{ etcdinit_etcd_url }}"
     remote_src: true
     dest: /usr/bin
     include: ["*/etcd", "*/etcdctl"]
     extra_opts: [--strip-components=1, --wildcards, --no-same-owner]
-  when: not etcdinit_member.has_etcd
+  when: etcdinit_etcd_url is defined
 
 - name: Install the certificates and keys
   ansible.builtin.copy:
