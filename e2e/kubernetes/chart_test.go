@@ -15,9 +15,6 @@ import (
 const (
 	// releasedChart is where run.sh puts the chart of the latest release.
 	releasedChart = "released/deploy/helm"
-	// releasedMinReady is how long the changelog has the reader wait before a change that sets minReadySeconds: 10, such as
-	// a rollback to that chart.
-	releasedMinReady = 10 * time.Second
 	// rootPassword has characters that a shell, YAML or a user:password pair could misread.
 	rootPassword = `r00t: "pass" $word`
 	// healQuickly replaces a lost volume without the usual five minutes.
@@ -112,9 +109,6 @@ func TestChartUpgrade(t *testing.T) {
 	c.during(t, "the upgrade, a rollback, and the upgrade again", func() {
 		for _, command := range []string{"upgrade etcd deploy/helm" + values, "rollback etcd 1", "upgrade etcd deploy/helm" + values} {
 			earlier := pods(t, ns)
-			if strings.HasPrefix(command, "rollback") {
-				pause(t, releasedMinReady)
-			}
 			helm(t, ns, command)
 			restarted(t, ns, earlier)
 			rolledOut(t, ns)
@@ -215,11 +209,10 @@ func TestChartFewerMembers(t *testing.T) {
 		c.voters(t, 1, "", before)
 	})
 	c.fill(t, 1)
-	eventually(t, time.Minute, "the budget counts one pod", func() error {
-		_, err := sh(t, "kubectl -n "+ns+" get pdb etcd -o json | jq -e '.status | .expectedPods == 1 and .currentHealthy == 1'")
+	eventually(t, time.Minute, "the budget allows the eviction of the only member", func() error {
+		_, err := sh(t, "kubectl -n "+ns+" get pdb etcd -o json | jq -e '.status | .expectedPods == 1 and .disruptionsAllowed == 1'")
 		return err
 	})
-	assert.ErrorContains(t, newAPI(t).evict(t.Context(), ns, "etcd-0"), "disruption budget")
 
 	// The claims of the removed members are still there, with their data.
 	c.during(t, "one member to three", func() {

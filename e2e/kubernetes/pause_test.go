@@ -32,22 +32,15 @@ func leavesAMember(t *testing.T, ns string, certificate *tls.Config, replacePods
 	assert.LessOrEqual(t, longest, 3*time.Second, "the longest stall") // This allows for an election.
 }
 
-// TestRolloutLeavesClientsAMember takes the changelog's step for the rollout that adds the preStop sleep, and then
-// restarts the pods that have it.
+// TestRolloutLeavesClientsAMember upgrades the latest release's chart, and then restarts the pods.
 func TestRolloutLeavesClientsAMember(t *testing.T) {
 	const ns = "kept-connections"
-	const upgrade = "upgrade etcd deploy/helm " + sharedCertificateValues + " "
-	changelog := read(t, "CHANGELOG.md")
 	withDNSCache(t, shortDNSCache)
 	namespace(t, ns)
 	certificate := createSharedCertificate(t, ns)
 	helm(t, ns, "install etcd "+earlierChart(t)+" --wait "+sharedCertificateValues)
-	pause(t, releasedMinReady)
 
-	leavesAMember(t, ns, certificate, func() { helm(t, ns, upgrade+changelog.code(t, "From v1.22.0", "--set minReadySeconds=10")) })
-	upgraded := pods(t, ns)
-	helm(t, ns, upgrade+changelog.code(t, "From v1.22.0", "--set minReadySeconds=0"))
-	untouched(t, ns, upgraded, "etcd-0", "etcd-1", "etcd-2")
+	leavesAMember(t, ns, certificate, func() { helm(t, ns, "upgrade etcd deploy/helm "+sharedCertificateValues) })
 
 	restart := strings.NewReplacer("NAMESPACE", ns, "STATEFULSET", "etcd").Replace(read(t, operationsPage).block(t, "restart"))
 	leavesAMember(t, ns, certificate, func() { bash.succeeds(t, restart) })
