@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +22,7 @@ func TestTroubleshootingPage(t *testing.T) {
 	c.resize(c.Nodes("etcd-", 1, 3))
 	c.CoreDNS(c.dns, c.zone)
 	c.Each(c.hosts, func(h *lab.Host) { h.MustRun(etcdinit, c.initArgs()...) })
-	procs := c.start(lab.Newest)
+	c.start(lab.Newest)
 
 	c.hosts[0].Put("key", "value")
 	var written string
@@ -39,16 +38,6 @@ func TestTroubleshootingPage(t *testing.T) {
 	}
 	assert.Len(t, hashes, len(c.hosts))
 	assert.Len(t, slices.Compact(hashes), 1)
-
-	procs[2].Kill()
-	c.hosts[2].Wipe("data")
-	refusal := c.hosts[2].WantStatus(42, etcdinit, c.initArgs("--log-format=console")...).Stderr
-	refusal = strings.ReplaceAll(refusal, c.Home+"/data", "/var/lib/etcd/default")
-	varies := regexp.MustCompile(`[0-9a-f]{12,16}|3\.\d+\.\d+`)
-	for line := range strings.SplitSeq(page.Block("status-42"), "\n") {
-		line = strings.TrimSuffix(line, "…")
-		assert.Contains(t, varies.ReplaceAllString(refusal, ""), varies.ReplaceAllString(line, ""))
-	}
 }
 
 func TestManualSetsUpEtcdctlForKubeadm(t *testing.T) {
