@@ -376,13 +376,13 @@ stays_out() {
 # added_again N: a removed node rejoins the only remaining voter.
 added_again() {
 	local move first=${machines[0]}
-	on_page '1 of 1'
+	on_page 'MIN_VOTERS=1'
 	put after-the-removal
 	stop_pods "$1"
 	sh_on "$1" "sed -i 's|--initial-cluster=.*|--initial-cluster=$(peer_of "$first"),$(peer_of "$1")|' /etc/kubernetes/etcd.yaml"
 	move=$(block "$page" failed-upgrade | sed "s/^OTHER=[^ ]*/OTHER=192.0.2.$first/")
 	refused "$1" "$move" # A cluster of one can also be a node that has lost its disk.
-	sh_on "$1" "${move/'[2-9] of'/1 of 1}"
+	sh_on "$1" "${move/MIN_VOTERS=2/MIN_VOTERS=1}"
 	until_ok 180 "the promotion of machine $1" on "$1" sh -c "etcdinit members | grep '2 of 2 voters'"
 	has after-the-removal
 }
