@@ -15,8 +15,7 @@ import (
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 )
 
-// answer is what an agent says about itself, in the format of
-// docs/design/protocol.md.
+// answer is what an agent says about itself, in the wire format that package barrier specifies.
 type answer struct {
 	Digest    string `json:"digest"`
 	MemberID  string `json:"memberID"`

@@ -1,5 +1,5 @@
 // Package seedfile defines the file names in a data directory that package seed writes and other
-// packages mention in messages. They are part of the stored format; see docs/design/files.md.
+// packages mention in messages. They are part of the stored format.
 package seedfile
 
 // The names are relative to the data directory.
