@@ -99,6 +99,9 @@ interrupt() {
 	until [ -e "$dir/shared/second-run" ]; do sleep 0.2; done
 }
 
+# cut_connections N: end the machine's ssh sessions.
+cut_connections() { pkill -KILL --ns "$(pgrep -x -P "${booted[$1]}" systemd)" --nslist pid -f '^sshd: admin'; }
+
 # lost_controller: after Ctrl-C, the host rolls itself back. After a lost connection, the run goes on to no other member.
 lost_controller() {
 	local before first=${machines[0]}
@@ -111,7 +114,7 @@ lost_controller() {
 	started_once "$first"
 	has_contents "$before" || fail "$kind: a wrong setting remains after Ctrl-C"
 
-	at_next_start "$first" signal_workstation KILL ssh
+	at_next_start "$first" cut_connections "$first"
 	plays fails "$first" -e '{etcdinit_settings: {ETCDINIT_KEEP: 72}}'
 	saw UNREACHABLE
 	on "$first" flock /run/etcdinit-update.lock true

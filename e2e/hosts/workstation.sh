@@ -76,7 +76,7 @@ add_admin() {
 at_workstation() {
 	ran "$1"
 	timeout 1500 ip netns exec "$lab-53" env -i --default-signal=INT -C "$dir/clone" LC_ALL=C.UTF-8 HOME="$dir/clone" \
-		PATH="$dir/clone/bin:$ansible_dir:/usr/bin:/bin" bash -ec "$1"' "$@"' bash "${@:2}" </dev/null >"$dir/last" 2>&1
+		PATH="$dir/clone/bin:$ansible_dir:/usr/bin:/bin" bash -ec "$1${2+ \"\$@\"}" bash "${@:2}" </dev/null >"$dir/last" 2>&1
 }
 
 # must_at_workstation COMMANDS: they must succeed.
@@ -176,7 +176,7 @@ start_writer() {
 		trap - EXIT
 		for ((i = 0; ; i++)); do
 			! writer_ctl put "/app/written/$i" x >/dev/null 2>&1 || echo "/app/written/$i" >>"$dir/acknowledged"
-			sleep 0.5
+			sleep 1
 		done
 	) &
 	servers+=($!)
