@@ -3,13 +3,20 @@
 package e2e
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdinit/etcdinit/e2e/internal/lab"
 	"github.com/etcdinit/etcdinit/internal/testkit/pagetest"
@@ -17,9 +24,21 @@ import (
 
 const prefixSection = copyPage + "#bring-back-a-deleted-prefix"
 
+// These phrases are in the output of the first step.
+const (
+	historyBegins = "The history begins there"
+	searchStopped = "The search has stopped"
+)
+
 // findDeletions returns the commands of the first step, with shorter waits. They ignore errors, as the reader's shell does.
 func (a *admin) findDeletions(steps *pagetest.Section) string {
 	return pasted(a.fill(a.fill(steps.Block("deletions"), "timeout 10", "timeout 3"), "timeout 30", "timeout 3"))
+}
+
+// awaitListed repeats a search until it prints the text, and returns its whole output.
+func (a *admin) awaitListed(search, text string, h *lab.Host) string {
+	a.t.Helper()
+	return a.await("{\n"+search+"\n} >found; cat found; grep -qF '"+text+"' found", h)
 }
 
 // readHistory returns the commands of the second step, in a shell that has the first step's prefix.
@@ -97,11 +116,23 @@ func (a *admin) bringBackFromHistory(h *lab.Host) {
 	run("etcdctl put /app/orders/again new")
 	want["/app/orders/again"] = "new"
 
-	listed := `12 "ModRevision" : ` + deleted + "\n"
-	find := export + a.findDeletions(steps) + " | grep -B 9 '" + strings.TrimSpace(listed) + "'"
-	require.Contains(a.t, a.await(find, h), ` 1 "ModRevision" : `)
+	listed := `12 "ModRevision" : ` + deleted
+	search := export + a.findDeletions(steps)
+	found := a.awaitListed(search, listed, h)
+	require.Contains(a.t, found, "Searching from revision 1, when the prefix had 0 keys.")
+	require.Contains(a.t, found, ` 1 "ModRevision" : `)
+	require.NotContains(a.t, found, historyBegins)
 	run("etcdctl compact " + lastWrite)
-	require.Equal(a.t, listed, strings.TrimLeft(a.await(find, h), " "), "after the older history was compacted")
+	found = a.awaitListed(search, listed, h)
+	require.Contains(a.t, found, "revision "+lastWrite+", when the prefix had 12 keys. "+steps.Inline(historyBegins))
+	require.Equal(a.t, 1, strings.Count(found, "ModRevision"), found)
+
+	a.t.Log("a search that runs out of time shows that the history has the keys, and one that cannot connect fails")
+	const noTime = `timeout() { [[ $* = *--prefix* ]] || command timeout "$@"; }` + "\n"
+	found = a.awaitListed(noTime+search, searchStopped, h)
+	require.Contains(a.t, found, "when the prefix had 12 keys")
+	require.NotContains(a.t, found, "ModRevision")
+	a.wantRefusal(export+"unset ETCDCTL_{CERT,KEY}\n"+a.findDeletions(steps), h)
 
 	writeBack := steps.Block("write-back")
 	a.wantRefusal(export+writeBack, h)
@@ -114,6 +145,7 @@ func (a *admin) bringBackFromHistory(h *lab.Host) {
 	compacted := a.try(export+"mkdir later; cp -r etcd-secrets later; cd later\n"+a.readHistory(steps, deleted), h)
 	require.Contains(a.t, compacted.Stderr, steps.Inline("has been compacted"))
 	require.Contains(a.t, compacted.Stdout, "FAILED")
+	require.Contains(a.t, a.awaitListed(search, historyBegins, h), "when the prefix had 1 keys", "only the recreated key is left")
 
 	a.t.Log("a truncated file, and a connection that fails after three writes")
 	a.wantRefusal(export+"head -n 30 deleted-keys >later/deleted-keys; cd later\n"+writeBack, h)
@@ -139,6 +171,50 @@ func (a *admin) bringBackFromHistory(h *lab.Host) {
 	require.Equal(a.t, finished, revision(), "a second paste writes nothing")
 }
 
+// etcd replays at most 10,000 revisions a second, so a search from the beginning of this history never reaches the deletion.
+func TestManualFindsADeletionInALongHistory(t *testing.T) {
+	t.Parallel()
+	const revisions, keys = 320_000, 100
+	a := &admin{site: newSite(t, hostSetup{minor: lab.Newest, umask: "022", binDir: "/usr/bin"}), t: t}
+	h := a.members[0]
+	a.installPrograms(h)
+	writeHistory(t, h.Path("history/member/snap/db"), "/app/orders/", revisions, keys)
+	a.keepRunning("etcd --data-dir history", h)
+	a.await("etcdctl get any", h)
+	deleted := a.find(`"Revision" : (\d+)`, a.run("etcdctl del --prefix /app/orders/ -w fields", h))
+	require.Equal(t, strconv.Itoa(revisions+2), deleted)
+	steps := a.read(prefixSection)
+
+	found := a.awaitListed(pasted(steps.Block("deletions")), `100 "ModRevision" : `+deleted, h)
+
+	require.Contains(t, found, "Searching from revision 300002, when the prefix had 100 keys.")
+	require.NotContains(t, found, steps.Inline(historyBegins))
+	require.Equal(t, "\"Count\" : 100\n", a.run(a.readHistory(steps, deleted), h))
+}
+
+// writeHistory creates a database in which each revision after the first updates one of the keys. Requests would take minutes.
+func writeHistory(t *testing.T, path, prefix string, revisions, keys int64) {
+	t.Helper()
+	const first = 2 // An empty etcd is at revision 1.
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	db, err := bolt.Open(path, 0o600, nil)
+	require.NoError(t, err)
+	err = db.Update(func(tx *bolt.Tx) error {
+		bucket, err := tx.CreateBucket([]byte("key"))
+		for i := int64(0); i < revisions && err == nil; i++ {
+			var record []byte
+			record, err = proto.Marshal(&mvccpb.KeyValue{
+				Key: fmt.Append(nil, prefix, i%keys), Value: []byte("order"),
+				CreateRevision: first + i%keys, ModRevision: first + i, Version: i/keys + 1,
+			})
+			revision := append(binary.BigEndian.AppendUint64(nil, uint64(first+i)), "_\x00\x00\x00\x00\x00\x00\x00\x00"...)
+			err = errors.Join(err, bucket.Put(revision, record))
+		}
+		return err
+	})
+	require.NoError(t, errors.Join(err, db.Close()))
+}
+
 func TestManualBringsBackAPrefix(t *testing.T) {
 	t.Parallel()
 	followManual(t, productionSetup, []manualTask{{"deleted prefix", (*admin).bringBackPrefix}})
@@ -158,8 +234,8 @@ func (a *admin) bringBackPrefix() {
 	a.saveSnapshot()
 
 	steps := a.read(prefixSection)
-	listed := a.await(a.asEtcdRoot(a.findDeletions(steps)+" | grep ."), first)
-	a.wantSample(steps, listed, `3 "ModRevision" :`)
+	listed := a.awaitListed(a.asEtcdRoot(a.findDeletions(steps)), "ModRevision", first)
+	a.wantSample(steps, listed, "Searching from revision", "when the prefix had", `3 "ModRevision" :`, searchStopped)
 	inProduction(a.readHistory(steps, a.find(` : (\d+)`, listed)))
 	require.Equal(a.t, "Done\n", inProduction(steps.Block("write-back")))
 	require.Equal(a.t, []string{"old-1", "new-2", "new-3"}, values())

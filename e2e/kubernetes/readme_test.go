@@ -17,6 +17,7 @@ import (
 // These pages have the steps that all ways to deploy on Kubernetes share. In internal/repotest,
 // TestCommandsOfPagesAreRun checks that these tests ask for each of their commands.
 const (
+	copyPage            = "docs/copy-from-snapshot.md"
 	installPage         = "docs/install-kubernetes.md"
 	operationsPage      = "docs/operations-kubernetes.md"
 	recoveryPage        = "docs/recovery-kubernetes.md"
