@@ -49,9 +49,9 @@ for minor in 3.5 3.6; do
 	"$dir/images/archive" "localhost/debian-layout:$minor" "$dir/images/debian-$minor.tar" /usr/local/bin/etcd \
 		"$tool/etcd=/usr/local/bin/etcd" "$tool/etcdctl=/usr/local/bin/etcdctl" "$(command -v busybox)=/bin/sh" link:/run=/var/run
 done
-# For the temporary container that deletes old data.
+# For the temporary containers that delete old data and change files on the backup PVC.
 "$dir/images/archive" "docker.io/library/$(grep -o 'busybox:[0-9.]*' docs/operations-kubernetes.md)" "$dir/images/busybox.tar" /bin/sh \
-	"$(command -v busybox)=/bin/sh" link:sh=/bin/rm
+	"$(command -v busybox)=/bin/sh" link:sh=/bin/{rm,mv,sleep,tar,test}
 # kubectl-etcdinit must work with pods that run v1.16.0, because nobody upgrades during an outage.
 mkdir "$dir/images/v1.16.0"
 git archive beeeace676075ed97f85236f550c25451440ca6c | tar -x -C "$dir/images/v1.16.0"
@@ -67,7 +67,7 @@ tag=$(sed -n 's/^version: /v/p' "$released/deploy/helm/Chart.yaml")
 ! grep -qx "version: ${tag#v}" deploy/helm/Chart.yaml || { echo "e2e/kubernetes: $tag is released already: raise the version" >&2; exit 1; }
 "$dir/images/archive" "ghcr.io/etcdinit/etcdinit:$tag" "$dir/images/released.tar" entrypoint:/etcdinit "$dir/images/etcdinit=/etcdinit"
 
-cp -r deploy docs CHANGELOG.md "$dir/source/"
+cp -r deploy docs "$dir/source/"
 mkdir -p "$dir/source/plugins"
 cp -r plugins/kubernetes "$dir/source/plugins/"
 ln -sfn "$ETCDINIT_TOOLS_DIR/helm/helm" "$dir/bin/helm"

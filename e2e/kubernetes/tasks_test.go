@@ -22,6 +22,7 @@ import (
 
 // These are headings of the pages on operations and recovery.
 const (
+	backupFilesSection   = "Rename or add a file on the backup PVC"
 	pauseSection         = "Pause the cluster"
 	quotaSection         = "A full quota"
 	reinstallSection     = "If the StatefulSet is gone"
