@@ -29,7 +29,7 @@ func TestFilesOnBackupClaim(t *testing.T) {
 // changeBackupFiles keeps a snapshot, and adds a copy of it from the reader's machine. Both must be usable after the next save.
 func (o *operator) changeBackupFiles(t *testing.T, claim, location string) {
 	t.Helper()
-	const added = "from-elsewhere.db"
+	const added = "from-elsewhere.db.keep"
 	name := o.save(t).name
 	local := filepath.Join(t.TempDir(), added)
 	must(t, "cp %s %s", filepath.Join(claimDir(t, o.ns, claim), strings.TrimPrefix(location, "/backup"), name), local)
@@ -37,6 +37,7 @@ func (o *operator) changeBackupFiles(t *testing.T, claim, location string) {
 
 	zsh.succeeds(t, o.script(t, "files-pod"))
 	zsh.succeeds(t, fill(o.manual.block(t, "keep-snapshot")))
+	zsh.succeeds(t, fill(o.manual.code(t, backupFilesSection, "kubectl -n NAMESPACE exec")))
 	zsh.succeeds(t, fill(o.manual.code(t, backupFilesSection, "kubectl -n NAMESPACE cp")))
 	zsh.succeeds(t, fill(o.manual.code(t, backupFilesSection, "kubectl -n NAMESPACE delete")))
 
