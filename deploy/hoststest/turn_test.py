@@ -22,6 +22,8 @@ class Turn(Case):
         self.patch(package, "is_installed", lambda _: True)
         self.patch(service, "show", lambda: unit(f"SubState={self.sub_state}"))
         self.patch(cluster, "member_id", lambda _: "a")
+        self.unreachable: List[str] = []
+        self.patch(cluster, "accepts_connections", lambda url: url not in self.unreachable)
         self.patch(time, "sleep", lambda _: None)
         self.patch(time, "monotonic", iter(range(0, 10000, 50)).__next__)
         self.addCleanup(signal.signal, signal.SIGTERM, signal.getsignal(signal.SIGTERM))
@@ -43,7 +45,7 @@ class Turn(Case):
             if self.members is None:
                 return host.Outcome("", "cannot ask")
             healthy = list(self.members.values()).count("same")
-            rows = [{"id": name, "standing": state} for name, state in self.members.items()]
+            rows = [{"id": name, "standing": state, "clientURLs": [name]} for name, state in self.members.items()]
             return host.Outcome(json.dumps({"healthy": healthy, "members": rows}), "" if healthy == 3 else "a problem")
         return host.Outcome(self.log, self.snapshot_error if "etcdinit-snapshot.service" in command else "")
 
@@ -86,6 +88,14 @@ class Turn(Case):
     def test_this_member_is_unhealthy(self) -> None:
         self.after_the_restart("members", {**HEALTHY, "a": "silent"})
         self.assert_rolls_back("etcd has restarted with them", ["new", "old"])
+
+    def test_only_this_host_reaches_its_member(self) -> None:
+        self.after_the_restart("unreachable", ["a"])
+        self.assert_rolls_back("(?s)etcd has restarted with them.*advertised client URLs", ["new", "old"])
+
+    def test_a_host_behind_nat_never_reaches_its_own_url(self) -> None:
+        self.unreachable = ["a"]
+        self.take()
 
     def test_another_member_dies(self) -> None:
         self.after_the_restart("members", {**HEALTHY, "c": "silent"})
