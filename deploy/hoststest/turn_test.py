@@ -83,7 +83,7 @@ class Turn(Case):
     def test_failed_start(self) -> None:
         self.after_the_restart("sub_state", "failed")
         self.log = 'ETCD_TOKEN=secret\netcdinit: the cause\n\nhint: the fix\n'
-        self.assert_rolls_back(r"restarted with them.\netcd has not started. etcdinit: the cause", ["new", "old"])
+        self.assert_rolls_back(r"(?s)^etcd has not started .*the cause.*restarted with them", ["new", "old"])
 
     def test_this_member_is_unhealthy(self) -> None:
         self.after_the_restart("members", {**HEALTHY, "a": "silent"})
@@ -91,7 +91,7 @@ class Turn(Case):
 
     def test_only_this_host_reaches_its_member(self) -> None:
         self.after_the_restart("unreachable", ["a"])
-        self.assert_rolls_back("(?s)etcd has restarted with them.*advertised client URLs", ["new", "old"])
+        self.assert_rolls_back("(?s)advertised client URLs.*etcd has restarted with them", ["new", "old"])
 
     def test_a_host_behind_nat_never_reaches_its_own_url(self) -> None:
         self.unreachable = ["a"]

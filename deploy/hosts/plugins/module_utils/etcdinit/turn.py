@@ -60,14 +60,14 @@ def take(plan: Plan, package_file: str) -> None:
         host.attempt("systemctl", "daemon-reload")
         state = recover(client) if restarted else "etcd was not restarted."
         kept = " The new package remains installed." if upgrades and package.is_installed(package_file) else ""
-        raise host.Failure(f"The update has failed, and this member has its old files back. {state}{kept}\n{cause}")
+        raise host.Failure(f"{cause}\nThis member has its old files back. {state}{kept}")
     changes.commit()
 
 
 def restart() -> None:
     host.attempt("systemctl", "reset-failed", "etcd")  # Earlier failures count towards the limit of starts.
     if host.attempt("systemctl", "restart", "etcd", timeout=START_TIMEOUT).error:
-        raise host.Failure(f"etcd has not started. {service.show().start_error()}")
+        raise host.Failure(f"etcd has not started after the update. {service.show().start_error()}")
 
 
 def check_forecast(log: str) -> None:
